@@ -524,7 +524,8 @@ test('this file runs every documented command that changes a channel', () => {
   expect(table.length).toBeGreaterThan(10);
   const examples = pages
     .flatMap(shellCommandsIn)
-    // Skip multi-line scripts, which are meant for remote machines.
+    // Skip the commands for machines, which test/deploy runs.
+    .filter((command) => !command.includes('--machine'))
     .filter((command) => /^cairn (admin|channel|member|orderer (add|remove)) .*$/.test(command));
   const shown = [...table.map((row) => row.replace(/.*`cairn ([^`]+)`/, '$1')), ...examples];
   const neverRun = shown.filter((command) => {

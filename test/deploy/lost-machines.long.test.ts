@@ -1,6 +1,6 @@
 /**
  * Follows the manual after the loss of one machine, and then of all machines. The cluster has HTTPS,
- * tokens, a rotated key, a pruned channel, and a channel that only an application knows.
+ * tokens, a learner, a rotated key, a pruned channel, and a channel that only an application knows.
  */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { hasProgram } from '../support/programs.ts';
@@ -8,133 +8,66 @@ import {
   administrator,
   Deployment,
   expectCleanDoctor,
-  orderers,
   STEP_TIMEOUT_MS,
 } from './support/deployment.ts';
 import { whyNoMachines } from './support/machines.ts';
-import { commandsIn, stepsIn } from './support/manual.ts';
+import { commandsIn } from './support/manual.ts';
+import { expectReceiptsToHold, type Receipt, writeDuring } from './support/writer.ts';
 
 vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });
 
 const obstacle = whyNoMachines();
-const channels = ['audit', 'mychannel', 'tenant'];
-
-const [storeSeed] = commandsIn('backup.md#store-a-seed-offline');
-const [backUp] = commandsIn('backup.md#back-up-a-remote-orderer');
-const [backUpArchive] = commandsIn('backup.md#back-up-an-archive');
-/** Rotates the key whose seed is kept offline. */
-const rotateKey = commandsIn('maintain.md#rotate-a-signing-key')[1]!.replaceAll(
-  'orderer3',
-  'orderer1',
-);
-
-interface Receipt {
-  readonly channel: string;
-  readonly id: string;
-  readonly block: number;
-  readonly index: number;
-  readonly blockHash: string;
-}
-
-const byId = (one: Receipt, other: Receipt) => one.id.localeCompare(other.id);
+const channels = ['mychannel', 'tenant'];
+const orderers = ['orderer1', 'orderer2', 'orderer3'];
 
 describe.skipIf(obstacle !== null)(`lost machines${obstacle ? ` (${obstacle})` : ''}`, () => {
   let deployment: Deployment;
+  let hosts = ['ledger1', 'ledger2', 'ledger3'];
   /** The receipts that must survive. */
   const receipts: Receipt[] = [];
 
-  /** Runs an application on the administrator's machine, and returns its result. */
-  async function runProgram<Result>(body: string, setup = ''): Promise<Result> {
-    const output = await deployment.administer(`${setup}
-node --input-type=module - <<'END'
-import { connect } from '/run/checkout/packages/client/dist/index.js';
-import { verifyProof } from '/run/checkout/packages/client/dist/verification.js';
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-const client = await connect();
-const result = await (async () => { ${body} })();
-await client.close();
-console.log(JSON.stringify(result));
-END`);
-    return JSON.parse(output);
-  }
+  const administer = (commands: string | undefined) => deployment.administer(commands);
+  const during = async (label: string, work?: () => Promise<unknown>) => {
+    receipts.push(...(await writeDuring(deployment, { label, channels }, work)));
+  };
+  const lose = (...names: string[]) => Promise.all(names.map(deployment.machines.replace));
+  const seeds = () => Promise.all(hosts.map((host) => deployment.seedOn(host)));
+  const startPrometheus = async () => {
+    const start = commandsIn('deploy.md#start-prometheus')[0]!.trim();
+    if (hasProgram('Prometheus')) await administer(`${start} >prometheus.log 2>&1 &`);
+  };
 
-  /** Submits to every channel at least five times, and for as long as /tmp/busy exists. */
-  const submit = (label: string): Promise<Receipt[]> =>
-    runProgram(`
-      const receipts = [];
-      for (let count = 0; count < 5 || existsSync('/tmp/busy'); count++) {
-        for (const channel of ${JSON.stringify(channels)}) {
-          const id = '${label}-' + channel + '-' + count;
-          const options = { id, timeoutMs: 120_000 };
-          const { block, index, blockHash } = await client.channel(channel).submit(id, options);
-          receipts.push({ channel, id, block, index, blockHash });
-        }
-        await new Promise((resolve) => setTimeout(resolve, 500));
-      }
-      return receipts;`);
-
-  /** Looks up each receipt's transaction, and verifies its proof against the original genesis block. */
-  async function expectReceiptsToVerify({ needsState }: { needsState: boolean }): Promise<void> {
-    for (const name of needsState ? channels : [])
-      await deployment.administer(`cairn channel info -c ${name} --state > ${name}.state`);
-    const found = await runProgram<Receipt[]>(`
-      const found = [];
-      for (const name of ${JSON.stringify(channels)}) {
-        const genesis = readFileSync('/mnt/' + name + '.genesis');
-        const trust = ${needsState} ? { state: readFileSync(name + '.state', 'utf8') } : {};
-        const channel = client.channel(name, trust);
-        const ids = ${JSON.stringify(receipts.map(({ id }) => id))};
-        for (const id of ids.filter((each) => each.includes(name))) {
-          const { block, index, blockHash } = await channel.lookup(id);
-          verifyProof(await channel.prove(id), { genesis, ...trust });
-          found.push({ channel: name, id, block, index, blockHash });
-        }
-      }
-      return found;`);
-    expect(found.toSorted(byId)).toEqual(receipts.toSorted(byId));
-    for (const name of channels) await deployment.administer(`cairn verify -c ${name}`);
-  }
-
-  /** `output` is that of a procedure, which ends with the checks of the deployment. */
-  async function expectFullStrength(output: string): Promise<void> {
-    expectCleanDoctor(output, orderers);
-    expect(output.match(/3 of 3 voters up, 2 needed$/gm), output).toHaveLength(channels.length);
-    expect(await deployment.administer('ls cluster/keys')).not.toMatch(/orderer.\.signing\.nk/);
-    for (const name of orderers) {
-      await deployment.expectSecured(name);
-      const owner = await deployment.run(name, `stat -c %U /proc/$(cat /run/cairn@${name}.pid)`);
-      expect(owner).toBe('cairn\n');
+  async function expectFullStrength(names = orderers): Promise<void> {
+    expectCleanDoctor(await administer('cairn deploy'));
+    await deployment.untilAtFullStrength(3, 3);
+    expect(await administer('ls cluster/keys')).not.toMatch(/orderer.\.signing\.nk/);
+    for (const host of hosts) {
+      await deployment.expectSecured(host);
+      await deployment.run(host, '! journalctl -u nats-server | grep -m 3 "IP SANs"');
     }
-    if (hasProgram('Prometheus')) await deployment.untilScraped(orderers);
-  }
-
-  const seedsOf = (names: readonly string[]): Promise<string[]> =>
-    Promise.all(names.map((it) => deployment.run(it, `cat /etc/cairn/keys/${it}.signing.nk`)));
-
-  async function lose(...names: string[]): Promise<void> {
-    await Promise.all(names.map((name) => deployment.machines.replace(name)));
-    for (const name of names) await deployment.install(name);
+    if (!hasProgram('Prometheus')) return;
+    await deployment.untilScraped(names);
+    const alerts = 'max_over_time(ALERTS{alertname="CairnForgedMessages"}[1h])';
+    expect(await deployment.query(alerts)).toEqual([]);
   }
 
   /** Archives mychannel on the administrator's machine, and prunes 256 blocks on every orderer. */
   async function prune(): Promise<void> {
-    await runProgram(`
+    await deployment.runProgram(`
       for (let count = 0; count < 512; count++) await client.channel('mychannel').submit('filler');
       return null;`);
-    await deployment.administer(`cairn archive -c mychannel --to archive --once
+    await administer(`cairn archive -c mychannel --to archive --once
       cairn archive --to archive --serve 0.0.0.0:8000 >archive.log 2>&1 &
       until grep -q Serving archive.log; do sleep 1; done
       echo CAIRN_KEEP=30d >>cluster/cairn.env
-      echo CAIRN_ARCHIVE=http://$(getent hosts ${administrator} | cut -d' ' -f1):8000 >>cluster/cairn.env`);
-    for (const name of orderers) {
-      await deployment.administer(
-        `ssh root@${name} 'cat >/etc/cairn/cairn.env' <cluster/cairn.env`,
-      );
-      await deployment.administer(`until curl -s http://${name}:9100/metrics |
+      echo CAIRN_ARCHIVE=http://$(getent hosts ${administrator} | cut -d' ' -f1):8000 >>cluster/cairn.env
+      cairn deploy`);
+    for (const [at, name] of orderers.entries()) {
+      await administer(`until curl -s http://${hosts[at]}:9100/metrics |
         grep '^cairn_store_index_lag_blocks{channel="mychannel"}' | grep -qE ' 1?[0-9]{1,2}$'; do sleep 1; done`);
       // An orderer waits for hours before it prunes by itself.
       await deployment.run(
-        name,
+        hosts[at]!,
         `systemctl stop cairn@${name}
 node --input-type=module - <<'END'
 import { Store, withLmdbDisk } from '/run/checkout/packages/store/dist/index.js';
@@ -147,106 +80,122 @@ await withLmdbDisk({ directory: '/var/lib/cairn/${name}', fatal: console.error }
 END
 systemctl start cairn@${name}`,
       );
-      await deployment.untilAtFullStrength(channels);
+      await deployment.untilAtFullStrength(3, 3);
     }
   }
 
   beforeAll(async () => {
-    deployment = await Deployment.boot(orderers);
-    await deployment.deploy();
-    await deployment.follow(commandsIn('deploy.md#destroy-the-local-signing-seeds'));
-    await deployment.secureRestApi();
-    await runProgram(
+    deployment = await Deployment.boot([...hosts, 'ledger4', 'ledger7']);
+    await deployment.createHttpsCertificate();
+    const [init, deploy] = commandsIn('deploy.md#install-the-cluster')[0]!.split('\n');
+    await administer(`${init} --https-cert-file https.pem\ncairn user add shop --http\n${deploy}`);
+    await startPrometheus();
+    await deployment.runProgram(
       `await client.createChannel('tenant', { members: ${JSON.stringify(orderers)} });
-      for (const name of ${JSON.stringify(channels)})
-        writeFileSync('/mnt/' + name + '.genesis', (await client.channel(name).block(0)).bytes);
+      writeFileSync('/mnt/mychannel.genesis', (await client.channel('mychannel').block(0)).bytes);
       return null;`,
-      'unset CAIRN_USER; export CAIRN_NKEY=cluster/keys/admin.nk',
+      'export CAIRN_NKEY=cluster/keys/admin.nk',
     );
-    receipts.push(...(await submit('first')));
-    await deployment.untilAtFullStrength(channels);
-    await deployment.administer(`${rotateKey}mkdir /mnt/offline\n${storeSeed}`);
-    receipts.push(...(await submit('rotated')));
+    await during('first', () => administer('cairn orderer rotate-key orderer1'));
+    await administer(commandsIn('backup.md#store-a-seed-offline')[0]);
   });
   afterAll(() => deployment?.close());
 
   test('a lost machine is replaced while ordering continues', async () => {
-    await deployment.untilAtFullStrength(channels);
-    await deployment.administer('cairn member transfer-leader orderer3 -c tenant');
-    await deployment.administer('echo CAIRN_LOG_LEVEL=warn > cluster/orderer3.env');
-    const before = await seedsOf(['orderer3']);
-    await lose('orderer3');
-    // The procedure requires a leader for every channel.
-    receipts.push(...(await submit('degraded')));
+    await administer(`cairn member transfer-leader orderer3 -c tenant
+      echo CAIRN_LOG_LEVEL=warn > cluster/orderer3.env`);
+    const [before, login] = [await seeds(), await administer('cat cluster/keys/orderer3.nk')];
+    await during('replacement', async () => {
+      await lose('ledger3');
+      await administer(commandsIn('recover.md#replace-a-lost-machine')[0]);
+    });
+    await expectFullStrength();
+    expect(before).not.toContain(await deployment.seedOn('ledger3'));
+    expect(await administer('cat cluster/keys/orderer3.nk')).not.toBe(login);
+    expect(await deployment.run('ledger3', 'cat /etc/cairn/orderer3.env')).toContain('=warn');
+  });
 
-    await deployment.administer('touch /tmp/busy');
-    const submitting = submit('replacing');
-    const steps = stepsIn('recover.md#replace-a-lost-machine');
-    // A first attempt at step 3 was interrupted between its two commands.
-    const output = await deployment
-      .follow(steps.toSpliced(2, 0, 'cairn orderer remove $names\n'))
-      .finally(() => deployment.administer('rm /tmp/busy'));
-    receipts.push(...(await submitting));
+  test('a working machine is never replaced', async () => {
+    const before = await seeds();
+    expect(await administer('cairn orderer replace orderer2')).toContain('nothing was replaced');
+    const { output } = await deployment.attempt('cairn orderer replace orderer2 --machine ledger7');
+    expect(output).toContain('orderer2 is still running');
+    expect(await seeds()).toEqual(before);
+  });
 
-    await expectFullStrength(output);
-    expect(await seedsOf(['orderer3'])).not.toEqual(before);
-    expect(await deployment.run('orderer3', 'cat /run/cairn@orderer3.env')).toContain('=warn');
-    await expectReceiptsToVerify({ needsState: false });
+  test('an added learner returns as a learner, from a backup and without a NATS server', async () => {
+    await administer(`cairn orderer backup orderer1 --download seed
+      cairn orderer add orderer4 --machine ledger4 --channels tenant --learner --backup seed/*`);
+    await lose('ledger4');
+    const { exitCode, output } = await deployment.attempt('cairn deploy');
+    expect([exitCode, output]).toEqual([4, expect.stringContaining('orderer replace orderer4')]);
+    const replaced = await administer('cairn orderer replace orderer4 --backup seed/*');
+    expect(replaced).toMatch(/restoring the backup.*\n {2}learner in tenant\n/s);
+    expect(replaced).not.toContain('voter in');
+    await deployment.run('ledger4', '[ ! -e /etc/cairn/tls/nats.key ] && ! pgrep nats-server');
+    await administer(`cairn member remove orderer4 --all
+      cairn orderer remove orderer4`);
+    const retired = `! pgrep -u cairn && ls /var/lib/cairn/orderer4/removed-*/data.mdb &&
+      [ -z "$(find /etc/cairn /var/lib/cairn -name '*.nk')" ]`;
+    await deployment.run('ledger4', retired);
+    await expectFullStrength();
+  });
+
+  test('a machine with a NATS server is replaced under another host name', async () => {
+    await during('move', async () => {
+      await deployment.machines.stop('ledger2');
+      await administer('cairn orderer replace orderer2 --machine ubuntu@ledger7');
+    });
+    hosts = ['ledger1', 'ledger7', 'ledger3'];
+    await expectFullStrength();
+    await deployment.run('ledger1', '! grep ledger2 /etc/cairn/cairn.env');
+    await expectReceiptsToHold(deployment, receipts);
   });
 
   test('all machines are rebuilt from a backup that predates a key rotation', async () => {
     await prune();
-    const report = await deployment.administer(
-      `${backUp}${backUpArchive}cp -a backups/*Z /mnt/offline/backup`,
-    );
+    const [backUp] = commandsIn('backup.md#back-up-a-remote-orderer');
+    const [backUpArchive] = commandsIn('backup.md#back-up-an-archive');
     const pruned = /Blocks 1 to 255 of mychannel are pruned.* the archive at http/;
-    expect(report).toMatch(pruned);
-    const [lost] = await submit('unsaved');
-    await deployment.administer(`${rotateKey}cp -a cluster /mnt/offline`);
-    const before = await seedsOf(orderers);
-    await lose(...orderers, administrator);
-    await deployment.run(
-      administrator,
-      'cp -a /mnt/offline/backup /mnt/offline/cluster /mnt/backups/archive .',
+    expect(await administer(`${backUp}${backUpArchive}cp -a backups/*Z /mnt/backup`)).toMatch(
+      pruned,
     );
+    const [lost] = await writeDuring(deployment, { label: 'unsaved', channels });
+    await administer(`cairn orderer rotate-key orderer1
+      cairn deploy --offline-dir /mnt/offline; cp -a cluster /mnt`);
+    const before = await seeds();
+    await lose(...hosts, administrator);
+    await deployment.installCli();
+    await administer('cp -a /mnt/backup /mnt/cluster /mnt/backups/archive .');
+    await startPrometheus();
 
-    const steps = stepsIn('recover.md#recover-from-the-loss-of-all-machines').map((step) =>
-      step.replace('cairn recover --all', '$& --yes'),
+    const wrong = await deployment.attempt(
+      'cairn orderer restore backup orderer3 --offline-dir /mnt/offline',
     );
-    const prometheus = steps.pop()!;
-    const output = await deployment.follow(steps, { isCliConfigured: false });
-    await deployment.startPrometheus(prometheus);
+    expect(wrong.output).toContain('It has the seed of orderer1');
+    const steps = commandsIn('recover.md#recover-from-the-loss-of-all-machines').join('');
+    const output = await administer(
+      steps.replace('cairn recover --all', '$& --yes').replace(/ &$/m, ' >archive.log 2>&1 &'),
+    );
 
     expect(output).toMatch(pruned);
-    await expectFullStrength(output);
-    for (const name of orderers)
-      await deployment.administer(`cairn fetch 1 -c mychannel --orderer ${name}`);
-    // The proofs below must include transactions that only the archive had.
-    expect(receipts.some(({ channel, block }) => channel === 'mychannel' && block < 256)).toBe(
-      true,
-    );
-    for (const seed of await seedsOf(orderers)) expect(before).not.toContain(seed);
-    // The recovery used the retired key.
-    await deployment.administer(rotateKey);
-    await deployment.untilAtFullStrength(channels);
+    await expectFullStrength();
+    for (const name of orderers) await administer(`cairn fetch 1 -c mychannel --orderer ${name}`);
+    for (const seed of await seeds()) expect(before).not.toContain(seed);
     const lookup = `return await client.channel('${lost!.channel}').lookup('${lost!.id}');`;
-    expect(await runProgram(lookup)).toBeNull();
-    receipts.push(...(await submit('unsaved')));
-    await expectReceiptsToVerify({ needsState: true });
-    const firstId = await runProgram<string>(`
+    expect(await deployment.runProgram(lookup)).toBeNull();
+    await during('unsaved');
+    await expectReceiptsToHold(deployment, receipts);
+    // Only the archive had the first transaction.
+    await deployment.runProgram(`
       const state = readFileSync('mychannel.state', 'utf8');
-      const channel = client.channel('mychannel', { state });
-      const [{ id }] = (await channel.block(1)).transactions;
-      verifyProof(await channel.prove(id), { genesis: readFileSync('/mnt/mychannel.genesis'), state });
-      return id;`);
-    expect(
-      await runProgram(`return client.channel('mychannel').lookup('${firstId}');`),
-    ).toMatchObject({ block: 1 });
+      const proof = await client.channel('mychannel', { state }).prove('${receipts[0]!.id}');
+      verifyProof(proof, { genesis: readFileSync('/mnt/mychannel.genesis'), state });
+      return null;`);
   });
 
   test('the rebuilt cluster creates channels with its new keys', async () => {
-    await deployment.administer(`echo 'channel: later' > cluster/channels/later.yaml
-      ${commandsIn('deploy.md#create-the-channels')[0]}`);
-    await deployment.untilAtFullStrength([...channels, 'later']);
+    await administer("echo 'channel: later' > cluster/channels/later.yaml; cairn deploy");
+    await deployment.untilAtFullStrength(3, 3, 3);
   });
 });

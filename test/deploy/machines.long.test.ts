@@ -1,217 +1,250 @@
-/**
- * Runs the manual's commands for self-managed machines: three machines with an orderer and a NATS
- * server each, and one for the administrator.
- */
+/** Installs and maintains a cluster with the manual's commands, on machines with systemd and sshd. */
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { hasProgram } from '../support/programs.ts';
 import { until } from '../support/until.ts';
-import {
-  administrator,
-  Deployment,
-  expectCleanDoctor,
-  orderers,
-  STEP_TIMEOUT_MS,
-} from './support/deployment.ts';
-import { type Machines, whyNoMachines } from './support/machines.ts';
-import { commandsIn, stepsIn } from './support/manual.ts';
+import { Deployment, expectCleanDoctor, PACKAGE, STEP_TIMEOUT_MS } from './support/deployment.ts';
+import { whyNoMachines } from './support/machines.ts';
+import { commandsIn } from './support/manual.ts';
+import { expectReceiptsToHold, type Receipt, writeDuring } from './support/writer.ts';
 
 vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });
 
 const obstacle = whyNoMachines();
 const hasPrometheus = hasProgram('Prometheus');
+const hosts = ['ledger1', 'ledger2', 'ledger3'];
+const channels = ['mychannel'];
 
-const [installPackage] = commandsIn('deploy.md#install-the-software');
-const [keys] = commandsIn('deploy.md#generate-keys-and-certificates');
-const [destroySeeds] = commandsIn('deploy.md#destroy-the-local-signing-seeds');
-const [updateUsers] = commandsIn('deploy.md#update-the-nats-users');
-const [upgrade, upgradeNats] = commandsIn('upgrade.md#machines');
-const [leaveCheckout] = commandsIn('upgrade.md#switch-from-a-checkout-to-the-package');
-const [, rotateKey] = commandsIn('maintain.md#rotate-a-signing-key');
-const [replaceDisk] = commandsIn('recover.md#replace-a-failed-disk');
-const [moveData] = commandsIn('maintain.md#move-an-orderer');
-const [fetchCopy, uploadAndStop, putBack] = commandsIn('backup.md#back-up-a-remote-orderer');
+describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obstacle})`}`, () => {
+  let deployment: Deployment;
+  const receipts: Receipt[] = [];
+  beforeAll(async () => {
+    deployment = await Deployment.boot([...hosts, 'ledger4']);
+  });
+  afterAll(() => deployment?.close());
 
-/** Submits until /tmp/over exists, and stops at the first error. */
-const trickle = `
-import { existsSync } from 'node:fs';
-import { connect } from '/run/checkout/packages/client/dist/index.js';
-const client = await connect();
-const channel = client.channel('mychannel');
-let count = 0;
-for (; !existsSync('/tmp/over'); count++) {
-  await channel.submit('during the upgrade ' + count);
-  await new Promise((resolve) => setTimeout(resolve, 20));
-}
-await client.close();
-console.log(count);
-`;
-
-describe.skipIf(obstacle !== null)(
-  `three machines and the administrator's${obstacle === null ? '' : ` (${obstacle})`}`,
-  () => {
-    let deployment: Deployment;
-    let machines: Machines;
-    beforeAll(async () => {
-      deployment = await Deployment.boot([...orderers, 'orderer6']);
-      machines = deployment.machines;
+  const administer = (commands: string | undefined) => deployment.administer(commands);
+  const during = async (label: string, work: () => Promise<unknown>) => {
+    receipts.push(...(await writeDuring(deployment, { label, channels }, work)));
+  };
+  const expectFailure = async (commands: string, exitCode: number, message: RegExp) =>
+    expect(await deployment.attempt(commands)).toEqual({
+      exitCode,
+      output: expect.stringMatching(message),
     });
-    afterAll(() => deployment?.close());
+  const [init, deploy] = commandsIn('deploy.md#install-the-cluster')[0]!.split('\n');
 
-    const administer = (commands: string | undefined) => deployment.administer(commands);
-    const untilWell = () => deployment.untilAtFullStrength(['audit', 'mychannel']);
+  test('missing prerequisites are named, and no machine is changed', async () => {
+    // ledger2 is reached with sudo, and ledger3 through a jump host.
+    await administer(`${init!.replace('ledger2', 'ubuntu@ledger2')}
+      printf 'Host ledger3\\n  ProxyJump ledger4\\n' >>.ssh/config`);
+    const hide =
+      'for each in $(which -a nats-server | xargs realpath -s); do mv $each $each.off || :; done';
+    await deployment.run('ledger2', hide);
+    await expectFailure(deploy!, 1, /No machine was changed.*ledger2\) needs nats-server/s);
+    await deployment.run('ledger1', '[ ! -e /etc/cairn ] && [ ! -e /opt/cairn-releases ]');
+    await deployment.machines.replace('ledger2');
+    const preview = await administer(`${deploy} --dry-run`);
+    expect(preview).toMatch(/orderer3 \(ledger3\):.*generate a signing key.*mychannel would be/s);
+    await deployment.run('ledger1', '[ ! -e /etc/cairn ]');
+  });
 
-    test('the documented commands start a cluster from the package', async () => {
-      await deployment.deploy();
-      await untilWell();
-      expect(await administer('cairn status')).toContain('3 of 3 orderers up');
-    });
+  test('two commands install a cluster, and a second deployment changes nothing', async () => {
+    expectCleanDoctor(await administer(deploy));
+    expect(await administer('cairn status')).toContain('3 of 3 voters up');
+    const before = await deployment.processIds(hosts);
+    expect(await administer(deploy)).toContain('Nothing needed to change');
+    expect(await deployment.processIds(hosts)).toEqual(before);
+  });
 
-    test("each signing seed exists only on its orderer's machine", async () => {
-      await administer(destroySeeds);
-      const left = await administer('ls cluster/keys | grep signing');
-      expect(left.trim().split('\n')).toEqual([
-        ...['admin.signing.nk', 'admin.spare.signing.nk', 'client.signing.nk'],
-      ]);
-      const { output } = await machines.run('orderer2', 'find /etc/cairn -name "*.nk" | sort');
-      expect(output.trim().split('\n')).toEqual([
-        ...['/etc/cairn/keys/orderer2.nk', '/etc/cairn/keys/orderer2.signing.nk'],
-      ]);
-    });
+  test.skipIf(!hasPrometheus)('Prometheus finds every orderer by name', async () => {
+    const start = commandsIn('deploy.md#start-prometheus')[0]!.trim();
+    await administer(`${start} >prometheus.log 2>&1 &`);
+    await deployment.untilScraped(['orderer1', 'orderer2', 'orderer3']);
+  });
 
-    test('the ports are reachable as documented', async () => {
-      const { output } = await machines.run(
-        'orderer1',
-        'ss --listening --tcp --numeric --no-header',
-      );
-      const open = output.split('\n').flatMap((line) => line.split(/\s+/).slice(3, 4));
-      expect(open.sort()).toEqual([
-        ...['*:4222', '*:6222', '0.0.0.0:9100', '127.0.0.1:8080', '127.0.0.1:8222'],
-      ]);
-    });
-
-    test('another machine without credentials is rejected on every protected port', async () => {
-      const attempt = (script: string) => machines.run(administrator, script);
-      const nats = '--server tls://orderer1:4222 --tls-ca-file cluster/tls/ca.pem';
-      const submitted = await attempt(`cairn submit -c mychannel no --dir /tmp/empty ${nats}`);
-      expect(submitted.output).toContain('without a login');
-      await attempt('curl --max-time 5 --cacert cluster/tls/ca.pem https://orderer1:6222');
-      await until('the route is rejected', async () => {
-        const { output } = await machines.run('orderer1', 'cat /var/log/nats*.log');
-        return /TLS route handshake error.*client didn't provide a certificate/.test(output);
-      });
-      const connectionRefused = { exitCode: 7 };
-      for (const port of [8080, 8222]) {
-        expect(await attempt(`curl http://orderer1:${port}`)).toMatchObject(connectionRefused);
-      }
-    });
-
-    test('the upgrade loop causes no rejected transaction', async () => {
-      const submitting = administer(`node --input-type=module - <<'END'${trickle}END`);
-      await administer(upgrade);
-      await administer('touch /tmp/over');
-      expect(Number(await submitting)).toBeGreaterThan(20);
-    });
-
-    test('the units also run a checkout, which the package can then replace', async () => {
-      const restart = upgrade?.replace(orderers.join(' '), 'orderer2');
-      const loadedFiles = 'cat /proc/$(cat /run/cairn@orderer2.pid)/maps';
-      const useCheckout = `rm -r /opt/cairn /usr/local/lib/node_modules/@cairn
-        ln -s /run/checkout /opt/cairn
-        ln -sf /opt/cairn/packages/cli/bin/cairn.js /usr/local/bin/cairn`;
-      await deployment.run('orderer2', useCheckout);
-      await administer(restart);
-      expect(await deployment.run('orderer2', loadedFiles)).toContain('/run/checkout/');
-      await deployment.run('orderer2', `${leaveCheckout}${installPackage}`);
-      await administer(restart);
-      expect(await deployment.run('orderer2', loadedFiles)).not.toContain('/run/checkout/');
-    });
-
-    test('an orderer rotates its signing key, and keeps its blocks', async () => {
-      const seedFile = '/etc/cairn/keys/orderer3.signing.nk';
-      const seed = (await machines.run('orderer3', `cat ${seedFile}`)).output.trim();
-      const output = await administer(rotateKey);
-      const [, key] = output.match(/The signing key is (U\w+)/) ?? [];
-      expect(output).toMatch(`orderer3 signs with ${key}`);
-      // No copy of the old seed remains.
-      expect(await administer(`! grep -r ${seed} cluster`)).toBe('');
-      const { exitCode } = await machines.run('orderer3', `! grep -r ${seed} /etc/cairn`);
-      expect(exitCode).toBe(0);
-      await untilWell();
-    });
-
-    test('a NATS server redirects its clients to the other servers before it stops', async () => {
-      // Upgrade only one server, because each takes half a minute.
-      const one = upgradeNats?.replace(orderers.join(' '), 'orderer1');
-      expect(one).not.toBe(upgradeNats);
-      await administer(one);
-      await untilWell();
-    });
-
-    test('data moves to a larger disk', async () => {
-      const here = moveData?.replaceAll('orderer5', 'orderer2');
-      const { exitCode, output } = await machines.run(
-        'orderer2',
-        `set -e; mkdir /mnt/larger\n${here}`,
-      );
-      expect(exitCode, output).toBe(0);
-      await untilWell();
-    });
-
-    test('an orderer regains its data and its vote on a new disk', async () => {
-      const lose = 'systemctl stop cairn@orderer3 && rm -r /var/lib/cairn/orderer3';
-      expect(await machines.run('orderer3', lose)).toMatchObject({ exitCode: 0 });
-      expect(await administer(replaceDisk)).toContain('3 of 3 orderers up');
-      await untilWell();
-    });
-
-    test.skipIf(!hasPrometheus)('Prometheus on another machine finds every orderer by name', () =>
-      deployment.untilScraped(orderers),
+  test('only the offline seed has left its machine, and no secret is in a log', async () => {
+    const seeds = await Promise.all(hosts.map((host) => deployment.seedOn(host)));
+    expect((await administer('cat /mnt/offline/*')).trim()).toBe(seeds[0]);
+    const tlsKeys = await Promise.all(
+      hosts.map((host) => deployment.run(host, 'sed -n 2p /etc/cairn/tls/nats.key')),
     );
+    expect(new Set(tlsKeys).size).toBe(hosts.length);
+    const patterns = [...seeds, ...tlsKeys].map((secret) => `-e '${secret.trim()}'`).join(' ');
+    await administer(`! grep -rF ${patterns} cluster`);
+    // The log of sudo has the argument list of every script.
+    const log = await deployment.run('ledger2', 'journalctl --no-pager --all');
+    expect(log).toContain('COMMAND=');
+    expect(log).not.toMatch(/SU[A-Z2-7]{56}|PRIVATE KEY|[A-Za-z0-9+/]{200}/);
+  });
 
-    test('a new user is added on all NATS servers, even after their certificates were renewed', async () => {
-      const renew = keys?.match(/^openssl [^\n]*\n[^\n]*CN=nats (?:[^\n]*\\\n)*[^\n]*/m)?.[0];
-      expect(renew).toContain('cluster/tls/nats.key');
-      const send = `tar -C cluster -c tls/nats.pem tls/nats.key |
-        ssh root@$name 'tar -C /etc/cairn -x --no-same-owner'`;
-      await administer(`${renew}\nfor name in ${orderers.join(' ')}; do ${send}; done`);
-      await administer(`cairn user add billing\n${updateUsers}`);
-      await administer("cairn submit -c mychannel 'from billing' --user billing");
-    });
+  test('every port is closed to a caller without credentials', async () => {
+    const listening = await deployment.run('ledger1', 'ss --listening --tcp --numeric --no-header');
+    const open = listening.split('\n').flatMap((line) => line.split(/\s+/).slice(3, 4));
+    expect(open.filter((address) => !address.endsWith(':22')).sort()).toEqual([
+      ...['*:4222', '*:6222', '0.0.0.0:9100', '127.0.0.1:8080', '127.0.0.1:8222'],
+    ]);
+    const anonymous = "curl -s -o /dev/null -w '%{http_code}' http://127.0.0.1:8080/v1/channels";
+    expect(await deployment.run('ledger1', anonymous)).toBe('401');
+    const nats = '--server tls://ledger1:4222 --tls-ca-file cluster/tls/ca.pem';
+    const { output } = await deployment.attempt(`cairn submit -c mychannel no --dir /tmp ${nats}`);
+    expect(output).toContain('without a login');
+    await deployment.attempt('curl --max-time 5 --cacert cluster/tls/ca.pem https://ledger1:6222');
+    await until('the route is rejected', async () =>
+      /TLS route handshake error.*client didn't provide a certificate/.test(
+        await deployment.run('ledger1', 'journalctl -u nats-server'),
+      ),
+    );
+  });
 
-    test('a backup is fetched, verified and restored', async () => {
-      expect(await administer(fetchCopy)).toMatch(/and verified.*mychannel: [\d,]+ blocks/s);
-      await administer(uploadAndStop);
-      await administer(putBack);
-      await untilWell();
-    });
-
-    test('the REST API gets HTTPS, tokens and an access log', async () => {
-      await deployment.secureRestApi();
-      await deployment.expectSecured('orderer2');
-      await expect
-        .poll(() => administer('ssh root@orderer2 cat /var/log/cairn/access.log'))
-        .toMatch(/"user":"shop".*"outcome":"committed"/);
-    });
-
-    test('an added orderer votes, requires tokens over HTTPS, and is monitored', async () => {
-      const all = [...orderers, 'orderer6'];
-      await deployment.install('orderer6');
-      const steps = stepsIn('maintain.md#add-an-orderer-on-a-new-machine');
-      const output = await deployment.follow(
-        steps.map((step) => step.replaceAll(orderers.join(' '), all.join(' '))),
+  test('a new user needs no restart', async () => {
+    const processes = () =>
+      Promise.all(['cairn@*', 'nats-server'].map((unit) => deployment.processIds(hosts, unit)));
+    const before = await processes();
+    await during('user', () => administer(commandsIn('deploy.md#apply-a-change')[0]));
+    expect(await processes()).toEqual(before);
+    for (const host of hosts)
+      await administer(
+        `cairn submit -c mychannel hello --user billing --server tls://${host}:4222`,
       );
-      expectCleanDoctor(output, all);
-      expect(output).toMatch(/mychannel.*4 of 4 voters up/);
-      await deployment.expectSecured('orderer6');
-      if (hasPrometheus) await deployment.untilScraped(all);
-    });
+  });
 
-    test("doctor reports a file that root can read, but the orderer's user cannot", async () => {
-      const check = 'cairn doctor --json --config /etc/cairn/orderers/orderer2.yaml';
-      expect((await machines.run('orderer2', check)).output).not.toContain('cannot use');
-      const { output } = await machines.run('orderer2', `chmod 600 /etc/cairn/https.pem; ${check}`);
-      expect(output).toMatch(/https\.pem .*the user cairn may not read it/);
+  test('the REST API gets HTTPS, a token and an access log', async () => {
+    await deployment.createHttpsCertificate();
+    const [commands] = commandsIn('deploy.md#on-machines');
+    expect(commands).toContain('--https-cert-file');
+    const servers = await deployment.processIds(hosts, 'nats-server');
+    await during('https', () => administer(commands));
+    expect(await deployment.processIds(hosts, 'nats-server')).toEqual(servers);
+    await deployment.expectSecured('ledger2');
+    await expect
+      .poll(() => deployment.run('ledger2', 'cat /var/log/cairn/access.log'))
+      .toMatch(/"user":"shop".*"outcome":"committed"/);
+  });
+
+  test('a bad setting stops one orderer, and reaches no other machine', async () => {
+    await during('mistake', async () => {
+      await administer(
+        'cp cluster/cairn.env good.env; echo CAIRN_HTTP_USERS_FILE=/typo >>cluster/cairn.env',
+      );
+      for (let run = 0; run < 2; run++)
+        await expectFailure('cairn deploy', 4, /cairn@orderer1 has stopped.*typo/);
+      await deployment.run('ledger2', '! grep typo /etc/cairn/cairn.env');
+      await administer('mv good.env cluster/cairn.env; cairn deploy');
     });
-  },
-);
+  });
+
+  test('a setting that was edited on a machine is not lost unasked', async () => {
+    await deployment.run('ledger3', 'echo CAIRN_SITE=north >/etc/cairn/orderer3.env');
+    await expectFailure('cairn deploy', 1, /orderer3\.env on .* would be lost \(line 1\)/);
+    await administer('cairn deploy --overwrite');
+    await deployment.run('ledger3', '[ ! -e /etc/cairn/orderer3.env ]');
+  });
+
+  test('an outdated copy of the cluster directory does not bring back a revoked user', async () => {
+    await administer(`cairn user add former; cairn deploy; cp -a cluster outdated
+      cairn user remove former; cairn deploy`);
+    await expectFailure('cairn deploy --dir outdated', 1, /newer copy of the cluster directory/);
+    await deployment.run('ledger1', '! grep former /etc/cairn/nats/users.conf');
+  });
+
+  test('an orderer is stopped and started on its machine, but never at the cost of a quorum', async () => {
+    await during('stop', async () => {
+      await administer('cairn orderer stop orderer1');
+      await deployment.run('ledger1', '! systemctl is-active cairn@orderer1');
+      await expectFailure('cairn orderer restart orderer2', 1, /would halt ordering/);
+      await administer('cairn orderer start orderer1');
+    });
+    expect(await administer('cairn status')).toContain('3 of 3 voters up');
+  });
+
+  test('a machine of another cluster is refused', async () => {
+    const other = `cairn init --dir other --machines ledger1
+      cairn deploy --dir other --package ${PACKAGE} --overwrite`;
+    await expectFailure(other, 1, /belongs to another cluster/);
+    await expectFailure(
+      'cairn orderer add orderer9 --machine 10.0.0.2',
+      1,
+      /are the same machine.*keys or data of orderer2/s,
+    );
+    expect(await administer('cat cluster/*.json')).not.toContain('orderer9');
+  });
+
+  test('a key is rotated on its machine, and no copy of the old seed remains', async () => {
+    const seed = await deployment.seedOn('ledger2');
+    await during('rotation', async () => {
+      expect(await administer('cairn orderer rotate-key orderer2')).toMatch(
+        /orderer2 signs with U/,
+      );
+    });
+    await deployment.run('ledger2', `! grep -r ${seed} /etc/cairn`);
+    expect(await administer('cairn status')).toContain('3 of 3 voters up');
+  });
+
+  test('while a voter is down, no task stops another one', async () => {
+    await deployment.machines.stop('ledger1');
+    const before = await deployment.processIds(hosts.slice(1));
+    await during('degraded', async () => {
+      await expectFailure('cairn orderer rotate-key orderer3', 1, /would lose its quorum/);
+      const refusal = /Cannot reach orderer1 \(ledger1\).*Stopping orderer2 would halt ordering/s;
+      await expectFailure('cairn deploy --restart', 4, refusal);
+      await administer('cairn orderer backup orderer2 --download degraded');
+      await expectFailure('cairn orderer restore degraded/* orderer3 --force', 1, /would halt/);
+      // A revocation must still reach the other machines.
+      await expectFailure('cairn user remove billing; cairn deploy', 4, /Cannot reach orderer1/);
+      await deployment.run('ledger2', '! grep billing /etc/cairn/nats/users.conf');
+    });
+    expect(await deployment.processIds(hosts.slice(1))).toEqual(before);
+    await administer('echo CAIRN_LOG_LEVEL=warn >cluster/orderer3.env');
+    await expectFailure('cairn deploy --allow-downtime', 4, /restarting cairn@orderer3/);
+    await deployment.machines.start('ledger1');
+    await deployment.untilAtFullStrength(3);
+    await administer('cairn deploy');
+    await deployment.run('ledger1', '! grep billing /etc/cairn/nats/users.conf');
+  });
+
+  test('certificates are renewed while ordering continues', async () => {
+    const certificates = () =>
+      Promise.all(hosts.map((host) => deployment.run(host, 'cat /etc/cairn/tls/nats.pem')));
+    const before = await certificates();
+    await during('renewal', () => administer('cairn deploy --renew-certificates'));
+    for (const certificate of await certificates()) expect(before).not.toContain(certificate);
+  });
+
+  test('an orderer regains its data and its vote on a new disk', async () => {
+    await deployment.run('ledger3', 'systemctl stop cairn@orderer3; rm -r /var/lib/cairn/orderer3');
+    await during('disk', async () => expectCleanDoctor(await administer('cairn deploy')));
+    await deployment.untilAtFullStrength(3);
+  });
+
+  test('a backup is restored from a path that a shell would expand', async () => {
+    const path = `'./-a $(touch owned) "b'\\''c"'`;
+    await administer(`${commandsIn('backup.md#back-up-a-remote-orderer')[0]}mv backups/* ${path}`);
+    await during('restore', async () => {
+      await expectFailure(`cairn orderer restore ${path} orderer3`, 1, /already has data/);
+      await administer(`cairn orderer restore ${path} orderer3 --force; [ ! -e owned ]`);
+    });
+    await deployment.run('ledger3', 'ls /var/lib/cairn/orderer3/replaced-*.mdb; [ ! -e /owned ]');
+    await deployment.untilAtFullStrength(3);
+  });
+
+  test('one command adds a voter, which is secured and monitored, and runs no NATS server', async () => {
+    const [add] = commandsIn('maintain.md#add-an-orderer-on-a-new-machine');
+    expect(add).toContain('cairn orderer add orderer4 --machine ledger4 --all');
+    const before = await deployment.processIds(hosts);
+    await during('addition', () => administer(add));
+    expect(await deployment.processIds(hosts)).toEqual(before);
+    expect(await administer('cairn status')).toContain('4 of 4 voters up');
+    await deployment.expectSecured('ledger4');
+    await deployment.run('ledger4', '[ ! -e /etc/cairn/tls/nats.key ] && ! pgrep nats-server');
+    if (hasPrometheus) await deployment.untilScraped([1, 2, 3, 4].map((at) => `orderer${at}`));
+  });
+
+  test('every receipt holds, and no orderer has reported a forgery', async () => {
+    await expectReceiptsToHold(deployment, receipts);
+    expectCleanDoctor(await administer('cairn deploy'));
+    if (!hasPrometheus) return;
+    const alerts = 'max_over_time(ALERTS{alertname="CairnForgedMessages"}[1h])';
+    expect(await deployment.query(alerts)).toEqual([]);
+  });
+});

@@ -7,7 +7,6 @@ import { checkout } from '../docs/checkout.ts';
 import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { findNatsServer } from '../support/nats-server.ts';
-import { commandsIn } from './support/manual.ts';
 
 const folder = join(checkout, 'deploy', 'systemd');
 const unitFile = join(folder, 'cairn@.service');
@@ -95,12 +94,4 @@ test('the NATS unit reloads its server on a system without the kill program', ()
   const script = `trap 'echo reloaded' HUP; export MAINPID=$$; ${reload}; :`;
   const options = { encoding: 'utf8', env: { PATH: directory.path } } as const;
   expect(spawnSync('/bin/sh', ['-c', script], options).stdout).toBe('reloaded\n');
-});
-
-test("the manual's update of the NATS users continues after a failed reload, and then fails", () => {
-  const script = `mkdir -p cluster/nats; : >cluster/nats/users.conf
-    ssh() { [ $1 = root@orderer3 ]; }
-    ${commandsIn('deploy.md#update-the-nats-users').join('')}`;
-  const result = spawnSync('/bin/sh', ['-c', script], { cwd: directory.path, encoding: 'utf8' });
-  expect(result).toMatchObject({ status: 1, stderr: 'Not updated: orderer1 orderer2\n' });
 });

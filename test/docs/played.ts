@@ -182,8 +182,8 @@ export const elsewhere: readonly Elsewhere[] = [
   {
     where: 'test/deploy/machines.long.test.ts',
     commands: [
-      /ssh root@|systemctl|shred -u|cairn\.env|^export CAIRN_DIR|targets\/cairn\.json/,
-      /\/opt\/cairn|\/usr\/local|https\.pem|^cairn user add shop --http$/,
+      /^cairn deploy\b|--machines? |--offline-dir|^cairn orderer (replace|restore backups)/,
+      /systemctl|https\.pem|^prometheus |^cairn user add shop --http$/,
       /^cairn orderer --config \/etc|^CAIRN_(CONFIG|LOG_LEVEL)=/,
     ],
   },

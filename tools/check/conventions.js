@@ -61,7 +61,8 @@ const layersWithin = {
     /^compat\//,
   ],
   cluster: [
-    /^(index|rotation)\.ts$/,
+    /^(index|machines|rotation)\.ts$/,
+    /^machines\//,
     /^lifecycle\//,
     /^channels\//,
     /^[a-z-]+\.ts$/,

@@ -31,6 +31,7 @@ export * from './directory/genesis.ts';
 export * from './directory/keys.ts';
 export { listingOf } from './directory/listing.ts';
 export * from './directory/lock.ts';
+export * from './directory/machines-file.ts';
 export * from './directory/orderer-file.ts';
 export * from './directory/orderer-setup.ts';
 export * from './directory/organization-file.ts';

@@ -189,10 +189,15 @@ const environmentOverrides = (file: string, environment: Environment): SettingOv
   },
 });
 
+/** Validates the settings without reading the files that they name. Throws a `SettingsError`. */
+export function parseOrdererFile(path: string, environment: Environment): OrdererConfig {
+  const overrides = environmentOverrides(path, environment);
+  return parseYamlFile(path, readText(path), ordererFileSchema, invalid, overrides);
+}
+
 /** Loads the file at `path` and applies the environment's overrides. Throws a `SettingsError`. */
 export function loadOrdererConfig(path: string, environment: Environment): OrdererConfig {
-  const overrides = environmentOverrides(path, environment);
-  const parsed = parseYamlFile(path, readText(path), ordererFileSchema, invalid, overrides);
+  const parsed = parseOrdererFile(path, environment);
   const config = withAbsolutePaths(parsed, dirname(resolve(path)));
   checkFiles(path, config);
   // Only a path that the operator chose can be mistyped. The loss of the cluster's own file closes

@@ -1,49 +1,62 @@
-/** A deployment on simulated machines, installed from the packed CLI with the manual's commands. */
-import { expect } from 'vitest';
+/** A deployment on simulated machines, which the administrator manages with the packed CLI. */
+import { copyFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, type TestContext } from 'vitest';
 import { type GuardedDirectory, makeGuardedDirectory } from '../../support/guarded-directory.ts';
-import { hasProgram } from '../../support/programs.ts';
 import { until } from '../../support/until.ts';
-import { type Machines, startMachines } from './machines.ts';
-import { commandsIn } from './manual.ts';
-import { packCli } from './packages.ts';
+import { type Ended, type Machines, startMachines } from './machines.ts';
+import { packCli, packReleasedCli } from './packages.ts';
 
-export const orderers = ['orderer1', 'orderer2', 'orderer3'];
 export const administrator = 'administrator';
 
 /** Longer than the limit of a script, so that a script that hangs fails with its output. */
-export const STEP_TIMEOUT_MS = 600_000;
+export const STEP_TIMEOUT_MS = 900_000;
 const WAIT_MS = 120_000;
 
-/** A reader stays in one shell, but the tests run each script in a new one. */
-const [variables] = commandsIn('deploy.md#configure-the-cli');
+/** The name that the manual gives the package. */
+export const PACKAGE = 'cairn-cli-VERSION.tgz';
 
-/**
- * Checks the output of a procedure that ends with `doctor` on these machines and the administrator's.
- * The host's nats-server may be older than the manual requires, which causes the only allowed warning.
- */
-export function expectCleanDoctor(output: string, names: readonly string[]): void {
-  const [, ...reports] = output.split('✓ node Node.js');
-  expect(reports, output).toHaveLength(names.length + 1);
-  const findings = reports.flatMap((report) => report.match(/^[!✗] .*/gm) ?? []);
-  const oldServer = /^! nats \S+ Version [\d.]+ can keep sending requests to a lost server/;
+/** The host's nats-server may be older than the manual requires, which causes the only allowed warning. */
+export function expectCleanDoctor(output: string): void {
+  const findings = output.match(/^[!✗] [a-z-]+ [^:]+: .*/gm) ?? [];
+  const oldServer = /^! nats .* Version [\d.]+ can keep sending requests to a lost server/;
   expect(findings.filter((line) => !oldServer.test(line))).toEqual([]);
+  expect(output).toMatch(/No problems found|\b0 problems/);
 }
 
 export class Deployment {
   readonly machines: Machines;
+  readonly #names: readonly string[];
   readonly #directory: GuardedDirectory;
 
-  private constructor(machines: Machines, directory: GuardedDirectory) {
+  private constructor(machines: Machines, names: readonly string[], directory: GuardedDirectory) {
     this.machines = machines;
+    this.#names = names;
     this.#directory = directory;
   }
 
-  /** Boots these machines and the administrator's, without installing anything. */
-  static async boot(names: readonly string[]): Promise<Deployment> {
+  /** Boots these empty machines, and the administrator's with the CLI. A release's package is in /run/package. */
+  static async boot(
+    names: readonly string[],
+    released?: { readonly version: string; readonly skip: TestContext['skip'] },
+  ): Promise<Deployment> {
     const directory = makeGuardedDirectory('cairn-machines-');
-    const tarball = await packCli(directory.path);
-    const machines = await startMachines([...names, administrator], directory.path, [tarball]);
-    return new Deployment(machines, directory);
+    const { path } = directory;
+    const tarballs = [await packCli(path)];
+    copyFileSync(tarballs[0]!, join(path, PACKAGE));
+    if (released) tarballs.push(await packReleasedCli(released.version, path, released.skip));
+    const machines = await startMachines([...names, administrator], path, tarballs);
+    const deployment = new Deployment(machines, names, directory);
+    await deployment.installCli();
+    return deployment;
+  }
+
+  async installCli(): Promise<void> {
+    await this.run(
+      administrator,
+      `mkdir -p /mnt/offline; cp /run/package/${PACKAGE} .
+      npm install --global --prefix /usr/local ./${PACKAGE}`,
+    );
   }
 
   async close(): Promise<void> {
@@ -54,91 +67,87 @@ export class Deployment {
   /** Runs commands that must succeed, and returns their output. */
   async run(machine: string, commands: string | undefined): Promise<string> {
     const { exitCode, output } = await this.machines.run(machine, `set -e\n${commands}`);
-    const logs = exitCode === 0 ? [] : await Promise.all(orderers.map((it) => this.#logsOf(it)));
+    const logs = exitCode === 0 ? [] : await Promise.all(this.#names.map((it) => this.#logsOf(it)));
     expect(exitCode, [commands, output, ...logs].join('\n')).toBe(0);
     return output;
   }
 
   async #logsOf(name: string): Promise<string> {
-    const tail = "journalctl -n 30 -u 'cairn@*' -u nats-server";
+    const tail = "journalctl -n 10 -o cat -u 'cairn@*' -u nats-server";
     return `── ${name}\n${(await this.machines.run(name, tail)).output}`;
   }
 
   administer(commands: string | undefined): Promise<string> {
-    return this.run(administrator, `${variables}${commands}`);
+    return this.run(administrator, `export CAIRN_DIR=cluster\n${commands}`);
   }
 
-  /** Runs the steps in one new shell. `set -e` alone would miss a failure before `&&`. */
-  follow(steps: readonly string[], { isCliConfigured = true } = {}): Promise<string> {
-    const script = steps.map((step) => `${step}[ $? = 0 ]\n`).join('');
-    return isCliConfigured ? this.administer(script) : this.run(administrator, script);
+  /** Runs the administrator's commands, which may fail. */
+  attempt(commands: string): Promise<Ended> {
+    return this.machines.run(administrator, `export CAIRN_DIR=cluster\n${commands}`);
   }
 
-  async install(machine: string): Promise<void> {
-    const [software, units] = commandsIn('deploy.md#install-the-software');
-    await this.run(machine, 'cp /run/package/cairn-cli-*.tgz cairn-cli-VERSION.tgz');
-    await this.run(machine, machine === administrator ? software : `${software}${units}`);
+  /** Runs an application on the administrator's machine, and returns its result. */
+  async runProgram<Result>(body: string, setup = ''): Promise<Result> {
+    const output = await this.administer(`${setup}
+node --input-type=module - <<'END'
+import { connect } from '/run/checkout/packages/client/dist/index.js';
+import { verifyProof } from '/run/checkout/packages/client/dist/verification.js';
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+const client = await connect();
+const result = await (async () => { ${body} })();
+await client.close();
+console.log(JSON.stringify(result));
+END`);
+    return JSON.parse(output);
   }
 
-  /** Follows the manual up to a running cluster with channels and monitoring. */
-  async deploy(): Promise<void> {
-    for (const machine of [...orderers, administrator]) await this.install(machine);
-    await this.follow([
-      ...commandsIn('deploy.md#generate-keys-and-certificates'),
-      ...commandsIn('deploy.md#set-the-addresses'),
-      `names="${orderers.join(' ')}"\n`,
-      ...commandsIn('deploy.md#start-the-services'),
-      ...commandsIn('deploy.md#create-the-channels'),
-    ]);
-    await this.startPrometheus(commandsIn('deploy.md#start-prometheus').join(''));
-  }
-
-  /** Prometheus keeps scraping in the background. Without it, only its files are created. */
-  async startPrometheus(commands: string): Promise<void> {
-    const lines = commands.trimEnd().split('\n');
-    const start = lines.pop();
-    await this.administer(lines.join('\n'));
-    if (hasProgram('Prometheus')) await this.administer(`(${start}) >prometheus.log 2>&1 &`);
-  }
-
-  async secureRestApi(): Promise<void> {
-    const [addUser, enable] = commandsIn('deploy.md#on-machines');
+  /** Writes the REST API's certificate and key to https.pem, and the certificate to /mnt/chain. */
+  async createHttpsCertificate(): Promise<void> {
     await this.administer(`openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 \
       -nodes -days 365 -subj /CN=ledger -addext subjectAltName=DNS:ledger.example.com \
       -keyout key -out /mnt/chain
       cat /mnt/chain key > https.pem`);
-    const copy = commandsIn('deploy.md#copy-the-certificate-and-the-tokens');
-    await this.follow([addUser!, ...copy, enable!]);
   }
 
-  /** Checks that the orderer serves HTTPS to other machines, and requires a token. */
-  async expectSecured(name: string): Promise<void> {
-    const submit = `curl -s -o /dev/null -w '%{http_code} ' --cacert /mnt/chain --data hello \
-      --connect-to ::${name}:8080 https://ledger.example.com/v1/channels/mychannel/transactions`;
+  /** Checks that the machine serves HTTPS to other machines, and requires a token. */
+  async expectSecured(host: string): Promise<void> {
+    const submit = `curl -s -o /dev/null -w '%{http_code} ' --cacert /mnt/chain --data-binary hello \
+      --connect-to ::${host}:8080 https://ledger.example.com/v1/channels/mychannel/transactions`;
     const token = '-H "Authorization: Bearer $(cat cluster/keys/shop.token)"';
     expect(await this.administer(`${submit}\n${submit} ${token}`)).toBe('401 200 ');
   }
 
-  async untilAtFullStrength(channels: readonly string[]): Promise<void> {
+  /** `voters` has the number of voters of each channel, in the order of their names. */
+  async untilAtFullStrength(...voters: number[]): Promise<void> {
     const isComplete = async () => {
-      const { exitCode, output } = await this.machines.run(
-        administrator,
-        `${variables}cairn status`,
-      );
-      const complete = output.match(/3 of 3 voters up, 2 needed$/gm);
-      return exitCode === 0 && complete?.length === channels.length;
+      const { exitCode, output } = await this.attempt('cairn status');
+      const complete = [...output.matchAll(/(\d) of \1 voters up/g)].map(([, count]) => count);
+      return exitCode === 0 && `${complete}` === `${voters}`;
     };
     await until('all members vote and have all blocks', isComplete, WAIT_MS);
   }
 
-  async untilScraped(names: readonly string[]): Promise<void> {
-    const request = 'curl -s "http://127.0.0.1:9090/api/v1/query?query=up"';
-    const isScraped = async () => {
-      const { output } = await this.machines.run(administrator, request);
-      return names.every((name) =>
-        new RegExp(`"instance":"${name}"[^}]*},"value":\\[[^\\]]*"1"\\]`).test(output),
-      );
-    };
+  /** Returns the result of a query to the Prometheus on the administrator's machine. */
+  async query(expression: string): Promise<{ metric: Record<string, string> }[]> {
+    const request = `curl -s http://127.0.0.1:9090/api/v1/query --data-urlencode 'query=${expression}'`;
+    const { output } = await this.attempt(request);
+    return output.startsWith('{') ? JSON.parse(output).data.result : [];
+  }
+
+  async untilScraped(orderers: readonly string[]): Promise<void> {
+    const isScraped = async () =>
+      `${(await this.query('up == 1')).map(({ metric }) => metric.instance).sort()}` ===
+      `${orderers}`;
     await until('all orderers are scraped', isScraped, WAIT_MS);
+  }
+
+  /** Returns a value that changes whenever one of the machines' services restarts. */
+  async processIds(hosts: readonly string[], unit = 'cairn@*'): Promise<string[]> {
+    const show = `systemctl show --value -p MainPID '${unit}'`;
+    return await Promise.all(hosts.map(async (host) => (await this.run(host, show)).trim()));
+  }
+
+  async seedOn(host: string): Promise<string> {
+    return (await this.run(host, 'cat /etc/cairn/keys/*.signing.nk')).trim();
   }
 }

@@ -24,23 +24,3 @@ const blocksIn = (markdown: string): string[] =>
 
 /** Returns the shell blocks of a section. */
 export const commandsIn = (link: string): string[] => blocksIn(sectionAt(link));
-
-/**
- * Returns a script for each numbered step of a procedure. A step without a shell block consists of
- * the sections that it links to, or of their steps if it says "from step N".
- */
-export function stepsIn(link: string): string[] {
-  const [page] = link.split('#');
-  const steps = sectionAt(link).match(/^\d+\. .*\n(?:(?: .*)?\n)*/gm) ?? [];
-  return steps.map((step) => {
-    const own = blocksIn(step);
-    if (own.length > 0) return own.join('');
-    const [, first] = /from step (\d+)/.exec(step) ?? [];
-    const linked = [...step.matchAll(/\]\(([\w.]*)(#[\w-]+)\)/g)].flatMap(([, file, anchor]) => {
-      const target = `${file || page}${anchor}`;
-      return first === undefined ? commandsIn(target) : stepsIn(target).slice(Number(first) - 1);
-    });
-    if (linked.length === 0) throw new Error(`This step of ${link} has no commands: ${step}`);
-    return linked.join('');
-  });
-}

@@ -17,6 +17,7 @@ import { acceptLogLossCommand } from './orderers-and-channels/accept-log-loss.ts
 import { adminCommand } from './orderers-and-channels/admin.ts';
 import { backupCommand } from './orderers-and-channels/backup.ts';
 import { channelCommand } from './orderers-and-channels/channel.ts';
+import { deployCommand } from './orderers-and-channels/deploy.ts';
 import { downgradeCommand } from './orderers-and-channels/downgrade.ts';
 import { drainCommand, undrainCommand } from './orderers-and-channels/drain.ts';
 import { memberCommand } from './orderers-and-channels/member.ts';
@@ -58,6 +59,7 @@ export const topics: Readonly<Record<string, readonly Command[]>> = {
   ],
   Monitoring: [statusCommand, doctorCommand, configCommand, explainCommand, benchCommand],
   'Orderers and channels': [
+    deployCommand,
     ordererCommand,
     startCommand,
     stopCommand,

@@ -10,6 +10,7 @@ import {
   type ClusterDirectory,
   type ClusterFile,
   consoleName,
+  hasMachines,
   isWithdrawnHere,
   knownChannels,
   listingOf,
@@ -25,6 +26,7 @@ import { CairnError, inboxPrefixOf } from '@cairn/transport';
 import type { CommandSession, Session } from '../framework/command.ts';
 import {
   type ConnectionInput,
+  targetOf,
   withAdministration,
   withConnection,
 } from '../framework/connection.ts';
@@ -51,6 +53,7 @@ import { examineData, examineListeners, examineOrdererFiles, examineTokens } fro
 import { examineOrganizationFiles, examinePartners } from './organization.ts';
 import { examineNatsProgram, examineNode } from './programs.ts';
 import { examineReadAhead } from './read-ahead.ts';
+import { examineReplacements } from './replacements.ts';
 import { examineDefinitions, examineStartup } from './startup.ts';
 import type { KeySources } from './wrong-keys.ts';
 
@@ -60,10 +63,11 @@ export interface DoctorInput extends ConnectionInput {
 
 /** Yields findings in groups, so that the user sees progress. */
 export async function* examine(
-  input: DoctorInput,
+  given: DoctorInput,
   session: CommandSession,
 ): AsyncGenerator<readonly Finding[]> {
   const { clusterDir } = session;
+  const input = withMachineAddresses(given, session);
   const cluster = readClusterFile(clusterDir);
   const setups = setupsOf(input, session, cluster);
   const isLocal =
@@ -83,7 +87,11 @@ export async function* examine(
   const servers = isUsable ? await examineServers(input, configs, isLocal) : [];
   yield servers;
   if (input.config === undefined)
-    yield [...examineOrganizationFiles(clusterDir), ...rotationFindings(clusterDir)];
+    yield [
+      ...examineOrganizationFiles(clusterDir),
+      ...rotationFindings(clusterDir),
+      ...examineReplacements(clusterDir),
+    ];
   if (isLocal && cluster !== null) yield examineDefinitions(clusterDir, cluster);
   for (const { findings } of orderers) yield findings;
   if (!isUsable) return;
@@ -120,6 +128,14 @@ export async function* examine(
     const remedy = 'The orderers reconnect automatically once NATS is available.';
     yield [finding('readiness', 'orderers', 'warning', message, remedy)];
   }
+}
+
+/** The checks of the NATS servers need the addresses that a connection would find by itself. */
+function withMachineAddresses(input: DoctorInput, session: CommandSession): DoctorInput {
+  const isDeployment = input.config === undefined && hasMachines(session.clusterDir);
+  if (!isDeployment || input.context !== undefined) return input;
+  const { servers, tls } = targetOf(input, session);
+  return { ...input, server: servers.join(','), tlsCaFile: tls?.caFile };
 }
 
 const rotationFindings = (clusterDir: ClusterDirectory): Finding[] =>

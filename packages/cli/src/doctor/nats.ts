@@ -70,7 +70,7 @@ export async function examineNatsServer(
       subject: address,
       what: `The certificate "${certificate.name}"`,
       remedy:
-        'Renew it on the server, then restart nats-server. If systemd provides the file as a credential, a reload keeps the old certificate.',
+        'Renew it on the server, then restart nats-server. If systemd provides the file as a credential, a reload keeps the old certificate. For the machines of a cluster directory, "cairn deploy" does both.',
     };
     return [checkServerInfo(address, greeting), ...(served ? checkExpiry(served, Date.now()) : [])];
   } catch (error) {

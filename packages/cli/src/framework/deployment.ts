@@ -3,8 +3,9 @@
  * messages suggest `cairn up` only about the processes that it starts.
  */
 import { isLocalCluster, START_ADVICE } from '@cairn/client/internal';
-import type { ClusterDirectory } from '@cairn/cluster';
+import { type ClusterDirectory, readMachines } from '@cairn/cluster';
 import type { Terminal } from '../terminal/terminal.ts';
+import { withTypedCommands } from './typed-commands.ts';
 
 /** The options that select a cluster. A command that lacks one of them still sees its variable. */
 export interface ClusterChoice {
@@ -29,8 +30,14 @@ export function adviseOnError(code: string, choice: ClusterChoice, terminal: Ter
   return advice !== undefined && isLocal(choice, terminal) ? advice : null;
 }
 
-export const describeUsersUpdate = ({ natsUsers, natsPermissions }: ClusterDirectory): string =>
-  `If you run your own NATS servers, copy ${natsUsers} to them and reload them. In operator mode, issue or revoke users to match ${natsPermissions}.`;
+export const DEPLOY_ADVICE = 'Run "cairn deploy" to apply the change.';
+
+export function describeUsersUpdate(clusterDir: ClusterDirectory, terminal: Terminal): string {
+  if (readMachines(clusterDir)?.some(({ runsNats }) => runsNats))
+    return withTypedCommands(terminal, DEPLOY_ADVICE);
+  const { natsUsers, natsPermissions } = clusterDir;
+  return `If you run your own NATS servers, copy ${natsUsers} to them and reload them. In operator mode, issue or revoke users to match ${natsPermissions}.`;
+}
 
 /** For commands that see only the processes and logs of a local cluster. */
 export const describeRemote = ({ directory }: ClusterDirectory): string =>

@@ -243,3 +243,10 @@ export const operationsHostOption = setting(
   z.string().min(1).default('127.0.0.1'),
   'Address to listen on for --operations-port',
 );
+
+export const overwriteOption = toggle(
+  'Discard what the cluster directory lacks: edits on a machine, a newer deployment, or a NATS server that Cairn did not set up',
+);
+
+export const offlineDirOption = (description: string) =>
+  option(outputDirectory.optional(), description, { valueName: 'DIR' });

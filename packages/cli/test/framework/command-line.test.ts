@@ -176,7 +176,7 @@ describe('the command line', () => {
     [['cairn', 'restore', ''], ''],
     [['cairn', '--json', 'member', 're'], 'remove\nreplace'],
     [['cairn', 'orderer', 'st'], 'start\nstop'],
-    [['cairn', 'orderer', 'r'], 'remove\nrotate-key\nrestart\nrestore'],
+    [['cairn', 'orderer', 'r'], 'replace\nremove\nrotate-key\nrestart\nrestore'],
   ])('completes %j', async (words, completions) => {
     const { out } = await cairn(['--get-yargs-completions', ...words]);
     expect(out).toBe(completions);

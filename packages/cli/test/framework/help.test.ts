@@ -57,9 +57,12 @@ test('an action shows only its own options, descriptions and examples', () => {
   expect(flagsIn(print('channel list --help'))).toEqual(['--dir', '--json']);
   expect(print('channel list --help')).not.toContain('channel create');
   expect(print('channel join --help')).toMatch(/--file FILE +Genesis block/);
-  expect(flagsIn(print('orderer add --help'))).toEqual(['--dir', '--json', '--prefix']);
+  expect(flagsIn(print('orderer add --help'))).toEqual([
+    ...['--all', '--machine', '--channels', '--learner', '--backup', '--overwrite'],
+    ...['--dir', '--json', '--sign-with'],
+  ]);
   expect(print('orderer add --help')).toContain('cairn member add orderer6');
-  expect(print('orderer add --help')).not.toContain('help connection');
+  expect(print('user add --help')).not.toContain('help connection');
 });
 
 test('the help of channel config shows the steps of a change together', () => {

@@ -81,6 +81,9 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
   'config print': ['', /inboxPrefix/],
   explain: ['NO_LEADER', /^NO_LEADER \(status 503/],
   bench: ['-c load --transactions 3 --size 1', /3 transactions in/],
+  deploy: ['', /lists no machines/],
+  'orderer add --machine': ['orderer9 --machine ledger9', /lists no machines/],
+  'orderer replace': ['orderer1', /lists no machines/],
   'orderer add': ['Bad', /not a valid orderer name/],
   'orderer remove': ['orderer1', /member|serves/],
   'orderer rotate-key --all': ['--all orderer1', /was not started by/],
@@ -173,6 +176,9 @@ const fabric = testedIn('packages/integrations/fabric/test/command.long');
 const organizations = testedIn('packages/cli/test/commands/orderers-and-channels/organization');
 const organizationsGuide = testedIn('test/docs/organizations.long');
 const consent = testedIn('packages/cli/test/outages/organizations.long');
+const machines = testedIn('test/deploy/machines.long');
+const lostMachines = testedIn('test/deploy/lost-machines.long');
+const withoutSsh = testedIn('packages/cli/test/commands/orderers-and-channels/deploy.long');
 const FUTURE = '2998-01-01';
 const savesChange = ['{scratch}/out.yaml', /Wrote the change/, '--no-dry-run'] as const;
 
@@ -225,6 +231,29 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'init --dir': '{scratch}/second',
   'init --prefix': ownTest,
   'init --organization': 'acme',
+  'init --machines': withoutSsh,
+  'init --https-cert-file': machines,
+  ...Object.fromEntries(
+    ['package', 'dry-run', 'restart', 'renew-certificates', 'allow-downtime'].map((flag) => [
+      `deploy --${flag}`,
+      machines,
+    ]),
+  ),
+  ...Object.fromEntries(
+    ['deploy', 'orderer add --machine', 'orderer replace'].flatMap((name) => [
+      ...['--json', '--nkey', '--sign-with'].map((flag) => [`${name} ${flag}`, withoutSsh]),
+      [`${name} --overwrite`, machines],
+      [`${name} --backup`, lostMachines],
+    ]),
+  ),
+  'orderer add --machine <name>': machines,
+  'orderer add --machine --all': machines,
+  'orderer add --machine --channels': lostMachines,
+  'orderer add --machine --learner': lostMachines,
+  'orderer replace <name>': lostMachines,
+  'orderer replace --machine': lostMachines,
+  'deploy --offline-dir': lostMachines,
+  'orderer restore --offline-dir': lostMachines,
   'up --channels-dir': administration,
   'tour --channels-dir': { unprobed: 'It is passed on as in "cairn up".' },
   'tour --json': { unprobed: 'The tour prints only text.' },

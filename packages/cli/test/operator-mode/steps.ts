@@ -131,6 +131,11 @@ export const exemptions: Readonly<Record<string, readonly string[]>> = {
     ...['gateway', 'gateway --operations-port', 'postgres', 'postgres --operations-port'],
     ...['archive --channel --serve', 'witness'],
   ],
+  'It needs machines, and sends the requests of "status", "channel create" and "member".': [
+    'deploy',
+    'orderer add --machine',
+    'orderer replace',
+  ],
   'It sends the same requests as "status".': ['status --watch', 'status --postgres'],
   'It needs a Fabric network, and creates channels with "channel create".': [
     'fabric serve',

@@ -256,6 +256,11 @@ export const exemptions: Readonly<Record<string, readonly string[]>> = {
     ...['init', 'user', 'orderer restore', 'orderer downgrade', 'orderer rotate-key --config'],
     ...['orderer accept-log-loss', 'organization export', 'organization add'],
   ],
+  'It needs machines, and test/deploy has its outages.': [
+    'deploy',
+    'orderer add --machine',
+    'orderer replace',
+  ],
   'It is a service, and has its own tests for outages.': [
     'orderer --config',
     'gateway',

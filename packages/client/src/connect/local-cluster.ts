@@ -4,7 +4,7 @@
  * one.
  */
 import { existsSync, statSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
+import { basename, dirname, join, relative, resolve } from 'node:path';
 import { isName } from '@cairn/ledger';
 import { readTextFile, variableIn } from '@cairn/platform';
 import { parseEditedJson } from '@cairn/platform/edited-json';
@@ -15,6 +15,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 const FOLDER = '.cairn';
 const DEFAULT_FOLDER = `./${FOLDER}`;
 const CLUSTER_FILE = 'cluster.json';
+const MACHINES_FILE = 'machines.json';
 
 /** Give this advice only if `isLocalCluster` returns true. */
 export const START_ADVICE = 'Start the local cluster with "cairn up".';
@@ -25,6 +26,13 @@ export interface LocalCluster {
   readonly directory?: string;
   readonly nats: string;
   readonly seedFile: string;
+}
+
+/** The NATS servers of a directory that `cairn deploy` manages. */
+export interface Deployment {
+  /** Empty if the operator runs the servers elsewhere. */
+  readonly servers: readonly string[];
+  readonly caFile: string;
 }
 
 /**
@@ -79,11 +87,31 @@ export function readLocalCluster(path: string): LocalCluster | null {
   try {
     const { nats, creds } = parseEditedJson(readTextFile(file)) as Record<string, unknown>;
     if (typeof nats === 'string' && typeof creds === 'string') {
-      return { folder, directory: folder, nats, seedFile: creds };
+      // A deployment's directory is copied between machines, and need not keep its path.
+      const isDeployment = existsSync(join(folder, MACHINES_FILE));
+      const seedFile = isDeployment ? join(folder, 'keys', basename(creds)) : creds;
+      return { folder, directory: folder, nats, seedFile };
     }
   } catch (error) {
     fault = error instanceof SyntaxError ? error.message : 'cannot be read';
   }
   const message = `${file} ${fault}. Correct it, or remove it and run "cairn init" to create it again.`;
   throw invalid(message);
+}
+
+/** Returns null unless the directory lists machines. Throws `CREDENTIALS_INVALID` for a damaged list. */
+export function readDeployment({ folder }: LocalCluster): Deployment | null {
+  const file = join(folder, MACHINES_FILE);
+  if (!existsSync(file)) return null;
+  try {
+    const { machines } = parseEditedJson(readTextFile(file)) as {
+      machines: { host: string; runsNats: boolean }[];
+    };
+    const servers = machines.filter((it) => it.runsNats).map(({ host }) => `tls://${host}:4222`);
+    return { servers, caFile: join(folder, 'tls', 'ca.pem') };
+  } catch {
+    throw invalid(
+      `${file} is damaged. Correct it, or remove it and run "cairn init --machines" to create it again.`,
+    );
+  }
 }

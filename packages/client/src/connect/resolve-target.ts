@@ -3,14 +3,16 @@
  * from the first source that provides it:
  *
  *   context       option, CAIRN_CONTEXT, NATS_CONTEXT
- *   servers       option, CAIRN_NATS_URL, NATS_URL, context, local cluster, nats://127.0.0.1:4222
+ *   servers       option, CAIRN_NATS_URL, NATS_URL, context, cluster directory,
+ *                 nats://127.0.0.1:4222
  *   credentials   option, CAIRN_CREDS, NATS_CREDS, CAIRN_NKEY, NATS_NKEY, context, server URL,
  *                 cluster directory
- *   certificates  option, CAIRN_NATS_TLS_*, NATS_CA, NATS_CERT and NATS_KEY, context
+ *   certificates  option, CAIRN_NATS_TLS_*, NATS_CA, NATS_CERT and NATS_KEY, context,
+ *                 cluster directory
  *   user          option, CAIRN_USER, the name of the seed file
  *
- * For the local cluster, the cluster directory provides the seed of `user` or of the default
- * client. For other servers, it provides only the seed of `user`, if it has one.
+ * For its own servers, whether local or on machines, the cluster directory provides the seed of
+ * `user` or of the default client. For other servers, it provides only the seed of `user`, if it has one.
  */
 
 import { existsSync, readdirSync } from 'node:fs';
@@ -29,6 +31,7 @@ import {
   type Environment,
   type LocalCluster,
   localClusterDirectory,
+  readDeployment,
   readLocalCluster,
 } from './local-cluster.ts';
 import { invalid, type Login, loginAsText, loginInFile, loginInText } from './login.ts';
@@ -91,10 +94,12 @@ export function findTarget(
   const contextFrom = `the context ${contextName?.text}`;
   const folder = options.directory ?? localClusterDirectory(environment);
   const local = readLocalCluster(folder);
+  const deployment = local && readDeployment(local);
 
   const address =
     find('servers', options.servers?.toString()) ??
     resolvedSettingOf(context?.servers() ?? null, contextFrom) ??
+    resolvedSettingOf(deployment?.servers.join(',') || null, `the machines in ${folder}`) ??
     resolvedSettingOf(local?.nats ?? null, `the local cluster in ${folder}`);
   if (address === null && options.directory === undefined)
     rejectMissingClusterDirectory(environment);
@@ -106,6 +111,10 @@ export function findTarget(
     throw cairnError('MALFORMED_REQUEST', { message });
   }
   const isLocal = local !== null && servers.every((server) => isSameServer(server, local.nats));
+  const isDeployed = servers.every((server) =>
+    deployment?.servers.some((own) => isSameServer(server, own)),
+  );
+  const deployedTls = isDeployed ? { caFile: deployment?.caFile } : undefined;
 
   const user = find('user', options.user)?.text ?? null;
   const login =
@@ -113,7 +122,7 @@ export function findTarget(
     loginOf(context, contextFrom) ??
     (local === null || servers.some(hasLogin)
       ? null
-      : loginInClusterDirectory(local, user, isLocal));
+      : loginInClusterDirectory(local, user, isLocal || isDeployed));
   const name = user ?? login?.user ?? null;
   return {
     servers,
@@ -123,7 +132,7 @@ export function findTarget(
       options.inboxPrefix ??
       context?.inboxPrefix ??
       (name === null ? undefined : inboxPrefixOf(name)),
-    tls: mergeTls([options.tls, tlsIn(find), context?.tls]),
+    tls: mergeTls([options.tls, tlsIn(find), context?.tls, deployedTls]),
     cluster: isLocal ? local : null,
     addressFrom: address === null ? null : (address.from ?? optionNames.servers),
     loginFrom: login?.from ?? null,
@@ -142,6 +151,7 @@ export function isLocalCluster(options: TargetOptions, environment: Environment)
   try {
     const local = readLocalCluster(options.directory ?? localClusterDirectory(environment));
     if (local === null) return !hasAddress;
+    if (readDeployment(local) !== null) return false;
     const files = readdirSync(local.folder);
     if (files.includes('data') || files.includes('logs'))
       return servers?.every((server) => isSameServer(server, local.nats)) ?? !hasAddress;
@@ -226,18 +236,18 @@ function loginIn(
 
 /**
  * Reads a login from the cluster directory, which stores every user's seed next to the default
- * client's seed. For a non-local server, a seed is used only if the user was named explicitly,
+ * client's seed. For another cluster's server, a seed is used only if the user was named explicitly,
  * because that server could misuse a login that was not meant for it.
  */
 function loginInClusterDirectory(
   { folder, seedFile }: LocalCluster,
   user: string | null,
-  isLocal: boolean,
+  isOwnServer: boolean,
 ): Login | null {
-  if (user === null) return isLocal ? loginInFile(seedFile) : null;
+  if (user === null) return isOwnServer ? loginInFile(seedFile) : null;
   const path = join(dirname(seedFile), `${user}.nk`);
   if (existsSync(path)) return loginInFile(path);
-  if (!isLocal) return null;
+  if (!isOwnServer) return null;
   throw invalid(`There is no user "${user}" in ${folder}. Add it with "cairn user add ${user}".`);
 }
 

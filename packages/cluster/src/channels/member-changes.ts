@@ -151,6 +151,26 @@ export async function changeMembers(
 }
 
 /**
+ * Changes the entries of these orderers, whose keys the caller knows, and waits for the end state.
+ * Returns the plan's warnings, which do not apply to a change that is about to be reversed.
+ */
+export async function editMembers(
+  state: ConfirmedState,
+  names: readonly string[],
+  next: (members: readonly Member[]) => readonly Member[],
+  { signWith, dryRun = false }: Pick<ChangeInput, 'signWith' | 'dryRun'>,
+  context: Administration,
+): Promise<readonly string[]> {
+  const edit = (settings: ChannelSettings) => ({ ...settings, members: next(settings.members) });
+  const after = next(state.config.members);
+  const joining = names.filter((name) => after.some((member) => member.name === name));
+  const input = { signWith, dryRun, out: null };
+  const sent = await sendChange(state, edit, input, context, { affected: names, joining });
+  await finishChange({ ...sent, warnings: [] }, {}, context);
+  return sent.warnings;
+}
+
+/**
  * Applies the change to every channel that it concerns, and returns their number. A channel that
  * fails, or whose members cannot be confirmed, fails the command but does not stop the others.
  */

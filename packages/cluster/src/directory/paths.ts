@@ -34,10 +34,24 @@ export function clusterDirectoryAt(path: string) {
     /** The routes to all organizations, and the certificate authorities that may open one. */
     natsRoutes: inside('nats', 'routes.conf'),
     natsRouteAuthorities: inside('nats', 'route-ca.pem'),
-    /** The operator provides these three files for the routes between organizations. */
+    /** The certificate authority of the NATS servers. Its key may be kept offline. */
     authority: inside('tls', 'ca.pem'),
+    authorityKey: inside('tls', 'ca.key'),
+    /** The operator provides these two files for the routes between organizations. */
     natsCertificate: inside('tls', 'nats.pem'),
     natsKey: inside('tls', 'nats.key'),
+    /** Lists the machines of a deployment. The next seven paths belong to a deployment too. */
+    machinesFile: inside('machines.json'),
+    revision: inside('revision'),
+    /** A copy of the package that the machines run. */
+    package: inside('package.tgz'),
+    sharedEnvironment: inside('cairn.env'),
+    ordererEnvironment: (orderer: string) => inside(`${orderer}.env`),
+    /** The operator's replacement for the supplied `nats-tls.conf`. */
+    natsTlsConfiguration: inside('nats', 'nats-tls.conf'),
+    /** The certificate chain of the REST API, followed by its key. */
+    httpsCertificate: inside('https.pem'),
+    prometheusDirectory: inside('prometheus'),
     /** Names the directory's organization. A cluster with one owner has no such file. */
     ownOrganization: inside('organization.json'),
     /** Holds the files of the added organizations, and the directory's own latest export. */

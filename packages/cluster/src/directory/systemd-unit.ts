@@ -89,17 +89,24 @@ function variablesIn(settings: Settings): Environment {
   const sourceOf = (value: string): string =>
     credentials.reduce((text, [name, path = '']) => text.replace(`%d/${name}`, path), value);
   const given = settings('Environment').flatMap(wordsIn).map(sourceOf);
-  return Object.fromEntries(
-    [...given, ...settings('EnvironmentFile').flatMap(readEnvironmentFile)].map(parseAssignment),
-  );
+  return Object.fromEntries([
+    ...given.map(parseAssignment),
+    ...settings('EnvironmentFile').flatMap(readEnvironmentFile),
+  ]);
 }
 
 /** Reads the assignments in an environment file. A leading "-" marks the file as optional. */
-function readEnvironmentFile(value: string): string[] {
+function readEnvironmentFile(value: string): [string, string][] {
   const path = value.replace(/^-/, '');
-  if (!existsSync(path)) return [];
-  const lines = readTextFile(path).replace(/\\\n/g, '').split('\n');
-  return lines.map((line) => line.trim()).filter((line) => /^[A-Za-z_]\w*=/.test(line));
+  return existsSync(path) ? parseEnvironmentFile(readTextFile(path)) : [];
+}
+
+export function parseEnvironmentFile(text: string): [name: string, value: string][] {
+  const lines = text.replace(/\\\n/g, '').split('\n');
+  return lines
+    .map((line) => line.trim())
+    .filter((line) => /^[A-Za-z_]\w*=/.test(line))
+    .map(parseAssignment);
 }
 
 function parseAssignment(assignment: string): [string, string] {

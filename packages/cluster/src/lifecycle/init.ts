@@ -41,6 +41,7 @@ import {
   replacedKeyWarning,
 } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
+import { hasMachines } from '../directory/machines-file.ts';
 import { buildOrdererEntry, writeOrdererFile } from '../directory/orderer-file.ts';
 import { builtInLogin, organizationOf } from '../directory/own-organization.ts';
 import {
@@ -96,9 +97,14 @@ const ORDERERS_DEFAULT = 5;
 export const prepareCluster = (
   clusterDir: ClusterDirectory,
   spec: ClusterSpec,
-  { startsOrderers }: { readonly startsOrderers: boolean },
+  { startsOrderers, hasRemoteSeeds }: Pick<InitOptions, 'startsOrderers' | 'hasRemoteSeeds'>,
 ): Promise<InitReport> =>
   withFileLock(clusterDir, async () => {
+    if (startsOrderers && hasMachines(clusterDir)) {
+      throw clusterMismatch(
+        `${clusterDir.directory} describes a deployment on machines. Run "cairn deploy", or choose another --dir for a local cluster.`,
+      );
+    }
     const present = readClusterFile(clusterDir);
     const organization = chooseOrganization(clusterDir, spec);
     const byDefault = organization === null ? ORDERERS_DEFAULT : 1;
@@ -114,7 +120,7 @@ export const prepareCluster = (
     }
     const directory = channelsDirectory(clusterDir, spec);
     const options = { channelsDirectory: directory, ports, prefix: spec.prefix, startsOrderers };
-    const report = initialise(clusterDir, options);
+    const report = initialise(clusterDir, { ...options, hasRemoteSeeds });
     return { ...report, warnings: [...warnings, ...report.warnings] };
   });
 
@@ -168,7 +174,9 @@ export interface InitOptions {
   readonly ports: ClusterPorts;
   readonly prefix?: string | undefined;
   /** Set if the orderers are about to run from this directory, as with `cairn up`. */
-  readonly startsOrderers?: boolean;
+  readonly startsOrderers?: boolean | undefined;
+  /** Set if each orderer's machine will generate its signing seed. */
+  readonly hasRemoteSeeds?: boolean | undefined;
 }
 
 export function initialise(clusterDir: ClusterDirectory, options: InitOptions): InitReport {
@@ -192,7 +200,9 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
   const isNew = present === null && knownChannels(clusterDir).length === 0;
   const spareAdministrator = isNew && hasOneOwner ? generateSpareAdministrator(clusterDir) : null;
   const isFirstRelease = isFromFirstRelease(present);
-  const { generated, warnings } = ensureKeys(clusterDir, names);
+  // An organization exports its keys before it has any machines.
+  const hasRemoteSeeds = hasOneOwner && options.hasRemoteSeeds === true;
+  const { generated, warnings } = ensureKeys(clusterDir, names, hasRemoteSeeds);
   if (options.startsOrderers && !hasOneOwner)
     generated.push(...replaceLostSeeds(clusterDir, names));
   const keys = generated.filter((path) => path !== clusterDir.natsRoutePassword);
@@ -204,7 +214,10 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
       `${clusterDir.spareAdministrator} is missing, so new channels get no administrators, and the administrator's NATS login alone can change them. Restore the file, or list "policies.admins" in each channel's definition.`,
     );
   }
-  const edited = files.filter((file) => isEdited(clusterDir, file, names));
+  // A new channel's definition can be resolved only once the machines have reported their keys.
+  const edited = files
+    .filter(({ channel }) => !hasRemoteSeeds || existsSync(clusterDir.genesis(channel)))
+    .filter((file) => isEdited(clusterDir, file, names));
   if (hasOneOwner) copyDefinitions(clusterDir, channelsDirectory);
   const channels = new Set([...knownChannels(clusterDir), ...files.map(({ channel }) => channel)]);
   const cluster = {
@@ -235,17 +248,22 @@ export function initialise(clusterDir: ClusterDirectory, options: InitOptions): 
  * orderers, and the administrator's. Such a seed is lost or kept elsewhere, and no channel would
  * accept a new key in its place.
  */
-function ensureKeys(clusterDir: ClusterDirectory, orderers: readonly string[]) {
+function ensureKeys(
+  clusterDir: ClusterDirectory,
+  orderers: readonly string[],
+  hasRemoteSeeds: boolean,
+) {
   const { administrators, spareAdministrator, controlsKey } = clusterDir;
   const login = clusterDir.loginSeed(builtInLogin(clusterDir, administratorName));
   const seed = clusterDir.signingSeed(administratorName);
   const isListed = existsSync(administrators) && !isBlankFile(administrators);
   const isInUse = existsSync(spareAdministrator) && knownChannels(clusterDir).length > 0;
   const isAbsent = !existsSync(seed) && (isListed || isInUse);
-  const isConfigured = (name: string) => existsSync(clusterDir.ordererFile(name));
-  const logins = orderers.filter(isConfigured).map(clusterDir.loginSeed);
+  const needsOnlyLogin = (name: string) =>
+    hasRemoteSeeds || existsSync(clusterDir.ordererFile(name));
+  const logins = orderers.filter(needsOnlyLogin).map(clusterDir.loginSeed);
   const others = [
-    ...orderers.filter((name) => !isConfigured(name)),
+    ...orderers.filter((name) => !needsOnlyLogin(name)),
     builtInLogin(clusterDir, clientName),
   ];
   const generated = [

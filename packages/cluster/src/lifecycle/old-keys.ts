@@ -28,12 +28,14 @@ export function destroyFile(path: string): void {
   removeFile(path);
 }
 
-/**
- * Destroys every copy of the seed in the cluster directory. Returns null, or the reason why the
- * seed must be kept.
- */
-export async function destroyOldKey(
-  { name, key }: { readonly name: string; readonly key: string },
+interface OldKey {
+  readonly name: string;
+  readonly key: string;
+}
+
+/** Returns why a channel may still need the key, or null. */
+export async function whyKeyIsNeeded(
+  { name, key }: OldKey,
   { states, gaps }: Inventory,
   connection: Connection,
 ): Promise<string | null> {
@@ -47,7 +49,21 @@ export async function destroyOldKey(
   });
   const needing = (await Promise.all(requests)).flat();
   if (needing.length > 0) return `it is still needed to certify ${needing.join(', ')}`;
-  if (gaps.length > 0) return describeGaps(gaps);
+  return gaps.length > 0 ? describeGaps(gaps) : null;
+}
+
+/**
+ * Destroys every copy of the seed in the cluster directory. Returns null, or the reason why the
+ * seed must be kept.
+ */
+export async function destroyOldKey(
+  { name, key }: OldKey,
+  inventory: Inventory,
+  connection: Connection,
+): Promise<string | null> {
+  const { clusterDir } = connection;
+  const why = await whyKeyIsNeeded({ name, key }, inventory, connection);
+  if (why !== null) return why;
   const data = dataDirectoryOf(clusterDir, name);
   // The orderer may have started without some of its channels, so it does not report them.
   if (hasDataFile(data) && dataSetAsideMs(data) !== null)

@@ -22,7 +22,7 @@ import { roleOf } from '../channels/plan.ts';
 import { findWithdrawnMemberships, requireChannelsOfOrderer } from '../channels/roles.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
-import { generateMissingKeys, publicKeyOf, signingKeyOf } from '../directory/keys.ts';
+import { generateMissingKeys, generateSeed, publicKeyOf, signingKeyOf } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
 import { buildOrdererEntry, dataDirectoryOf, writeOrdererFile } from '../directory/orderer-file.ts';
 import { isBuiltInLogin, requireOwnPrefix } from '../directory/own-organization.ts';
@@ -32,9 +32,16 @@ import { prefixInEffect, resolveSubjectPrefix } from '../directory/prefix.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
 import { listUsers, writeNatsConfiguration } from '../directory/user-lists.ts';
 import type { Observer } from '../observer.ts';
-import { destroyOldKey, warnKeyKept } from './old-keys.ts';
+import { destroyOldKey, warnKeyKept, whyKeyIsNeeded } from './old-keys.ts';
 import { startOrderer } from './start.ts';
 import { reloadUsers, requireValidName, signalNatsReload } from './users.ts';
+
+interface NewOrderer {
+  readonly name: string;
+  readonly prefix?: string | undefined;
+  /** Set if the orderer's machine will generate its signing seed. */
+  readonly hasRemoteSeed?: boolean;
+}
 
 /**
  * Adds an orderer and starts it if the cluster is running. The orderer serves no channel until it
@@ -42,7 +49,7 @@ import { reloadUsers, requireValidName, signalNatsReload } from './users.ts';
  */
 export async function addOrderer(
   clusterDir: ClusterDirectory,
-  { name, prefix: requested }: { readonly name: string; readonly prefix?: string | undefined },
+  { name, prefix: requested, hasRemoteSeed }: NewOrderer,
 ) {
   await withFileLock(clusterDir, async () => {
     const before = requireClusterFile(clusterDir);
@@ -51,7 +58,8 @@ export async function addOrderer(
     const present = before.orderers.find((each) => each.name === name);
     // Generate keys only for a new orderer. If an existing orderer has lost its key, report that
     // instead of replacing the key.
-    if (present === undefined) {
+    if (hasRemoteSeed) generateSeed(clusterDir.loginSeed(name));
+    else if (present === undefined) {
       generateMissingKeys(clusterDir, [name]);
       // The seed may move to the orderer's machine, and no genesis block has its key.
       writeFile(clusterDir.signingKey(name), `${signingKeyOf(clusterDir, name)}\n`);
@@ -72,12 +80,12 @@ export async function addOrderer(
     await reloadUsers(clusterDir, { name, seedFile: clusterDir.loginSeed(name) });
     await startOrderer(clusterDir, name);
   }
-  const key = signingKeyOf(clusterDir, name)!;
+  const key = signingKeyOf(clusterDir, name);
   const configuration = clusterDir.ordererFile(name);
   return { name, key, configuration, usersFile: clusterDir.natsUsers, isRunning };
 }
 
-function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
+export function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
   requireValidName('orderer', name);
   // The orderer would share that process's log and pid file.
   if (name === consoleName || name === natsServerName) {
@@ -89,6 +97,14 @@ function requireOrdererName(clusterDir: ClusterDirectory, name: string): void {
 }
 
 /**
+ * Stops an orderer on its machine, and destroys its key unless `whyNeeded` returns a reason. Returns
+ * the location of its data, or null if the machine was left alone.
+ */
+export type RetireRemote = (
+  whyNeeded: (key: string) => Promise<string | null>,
+) => Promise<string | null>;
+
+/**
  * Removes an orderer. Moves the data first, because only that step can fail, and updates
  * `cluster.json` last. `confirm` must throw unless the owner accepts the loss.
  */
@@ -97,6 +113,7 @@ export async function removeOrderer(
   connection: Connection,
   observer: Observer,
   confirm: (loss: string) => Promise<void>,
+  retireRemote?: RetireRemote,
 ) {
   const { clusterDir } = connection;
   // Read before stopping the orderer, whose own replies rule out channels that have no leader.
@@ -113,19 +130,22 @@ export async function removeOrderer(
     const remedy = `Remove it from the channel with "cairn member remove ${name} -c ${channel}"`;
     throw rejected(`${name} is a member of ${channel}. ${remedy}, then run this command again.`);
   }
-  const running = await discoverOrderers(connection, [name]);
-  if (runningProcess(clusterDir, name) === null && running.includes(name)) {
-    throw rejected(
-      `${name} is still running, but was not started from this cluster directory. Stop it first.`,
-    );
-  }
   const seed = clusterDir.signingSeed(name);
-  const withdrawn = existsSync(seed)
-    ? await findWithdrawnMemberships(name, states, connection)
-    : [];
+  const withdrawn =
+    existsSync(seed) || retireRemote !== undefined
+      ? await findWithdrawnMemberships(name, states, connection)
+      : [];
   if (withdrawn.length > 0) {
     await confirm(
       `You have withdrawn from ${withdrawn.join(', ')}, where ${name} may still be a member. Its signing key will be destroyed permanently, so it can never resume, and its vote will be lost.`,
+    );
+  }
+  const whyNeeded = (key: string) => whyKeyIsNeeded({ name, key }, inventory, connection);
+  const remoteData = (await retireRemote?.(whyNeeded)) ?? null;
+  const running = remoteData === null ? await discoverOrderers(connection, [name]) : [];
+  if (runningProcess(clusterDir, name) === null && running.includes(name)) {
+    throw rejected(
+      `${name} is still running, but was not started from this cluster directory. Stop it first.`,
     );
   }
   await stopProcess(clusterDir, name);
@@ -145,12 +165,12 @@ export async function removeOrderer(
   });
   if (why !== null) warnKeyKept(observer, join(kept, basename(seed)), why);
   // The only seed of a remote orderer is on its machine, where the operator destroys it next.
-  if (!hasSeed && inventory.gaps.length > 0) {
+  if (!hasSeed && remoteData === null && inventory.gaps.length > 0) {
     observer.onWarning(
       `Keep the signing key on the machine of ${name} for now, because ${describeGaps(inventory.gaps)}. See "Retire an orderer" in docs/operations/maintain.md.`,
     );
   }
-  return { name, kept };
+  return { name, kept: remoteData ?? kept };
 }
 
 /** Destroys a stopped orderer's key. Returns null, or the reason why the key must be kept. */

@@ -20,13 +20,17 @@ export interface Readiness extends z.output<typeof readinessSchema> {
   readonly ready: boolean;
 }
 
+export const parseReadiness = (ready: boolean, body: unknown): Readiness => ({
+  ...(readinessSchema.safeParse(body).data ?? { channels: [] }),
+  ready,
+});
+
 /** Returns null if the operations listener at this URL does not respond. */
 export async function fetchReadiness(operations: string): Promise<Readiness | null> {
   try {
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     const response = await fetch(`${operations}/readyz`, { signal });
-    const said = readinessSchema.safeParse(await response.json()).data ?? { channels: [] };
-    return { ...said, ready: response.ok };
+    return parseReadiness(response.ok, await response.json());
   } catch {
     return null;
   }

@@ -14,15 +14,15 @@
  *   5. Destroy the old seed                        the old seed is gone
  *
  * Rerunning the command therefore completes a rotation that was interrupted at any point. An
- * orderer on another machine generates its new key there (`replace-key.ts`). In that case the
- * command exits after step 2 and continues when it is run again.
+ * orderer on another machine generates its new key there (`replace-key.ts`). Unless the cluster
+ * directory lists that machine, the command exits after step 2 and continues when it is run again.
  */
 
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { askOrderer, surveyChannel } from '@cairn/client/administration';
 import { hasVote } from '@cairn/client/internal';
-import { type ChannelSettings, type Member, parseOrdererName, votersOf } from '@cairn/ledger';
+import { type Member, parseOrdererName, votersOf } from '@cairn/ledger';
 import { movePath, removeFile, writeFile } from '@cairn/platform/files';
 import {
   type CommandError,
@@ -40,12 +40,12 @@ import {
   queryOrderers,
 } from '../channels/administration.ts';
 import type { SignerInput } from '../channels/approvals.ts';
-import { finishChange, sendChange } from '../channels/change.ts';
 import {
   findStoredMemberships,
   readAllChannelStates,
   takeInventory,
 } from '../channels/inventory.ts';
+import { editMembers } from '../channels/member-changes.ts';
 import { participantsOf } from '../channels/plan.ts';
 import { requireChannelsOfOrderer } from '../channels/roles.ts';
 import { assessCopies, deleteCopies } from '../channels/stale-copies.ts';
@@ -58,7 +58,7 @@ import type { ClusterDirectory } from '../directory/paths.ts';
 import { runningProcess, stopProcess } from '../directory/processes.ts';
 import { hasDataFile } from '../directory/stored-data.ts';
 import { sortedByName } from '../directory/user-lists.ts';
-import { destroyOldKey, warnKeyKept } from './old-keys.ts';
+import { destroyOldKey, warnKeyKept, whyKeyIsNeeded } from './old-keys.ts';
 import { replaceSeed } from './replace-key.ts';
 import { unfinishedRotations } from './rotate-all.ts';
 import { startOrderer } from './start.ts';
@@ -71,10 +71,21 @@ const rotationSchema = z.object({
 type Rotation = z.output<typeof rotationSchema>;
 type Membership = Rotation['channels'][number];
 
+/** The signing key of an orderer on a machine that the command can reach. */
+export interface RemoteKey {
+  read(): Promise<string>;
+  /**
+   * Replaces the key unless that is done, and leaves the orderer running. Keeps the old seed if
+   * `whyNeeded` returns a reason.
+   */
+  replace(oldKey: string, whyNeeded: () => Promise<string | null>): Promise<void>;
+}
+
 /** The orderer whose key is rotated, and the means to query and change its channels. */
 export interface RotationContext extends Administration {
   readonly name: string;
   readonly input: SignerInput;
+  readonly remote?: RemoteKey | undefined;
 }
 
 /**
@@ -107,14 +118,18 @@ function replacementSteps(name: string, own: string): string[] {
  * the new key on its own machine.
  */
 export async function rotateKey(context: RotationContext) {
-  const { name, clusterDir, input, observer } = context;
+  const { name, clusterDir, input, observer, remote } = context;
   const rotation = (await resumeRotation(context)) ?? (await beginRotation(context));
   const { key: oldKey, channels, ended } = rotation;
   const names = channels.map(({ channel }) => channel);
   const isHere = hasData(clusterDir, name);
-  const keyNow = () => (isHere ? publicKeyOf(clusterDir.signingSeed(name)) : keyOf(context));
+  const keyNow = () =>
+    isHere ? publicKeyOf(clusterDir.signingSeed(name)) : (remote?.read() ?? keyOf(context));
   if ((await keyNow()) === oldKey) await leaveAll(context, oldKey, channels);
   if (isHere) await restartWithNextKey(context, oldKey);
+  await remote?.replace(oldKey, async () =>
+    whyKeyIsNeeded({ name, key: oldKey }, await takeInventory(context), context),
+  );
   for (const { channel } of ended) {
     const copies = await assessCopies(await queryOrderers([name], channel, context), context, 0);
     await deleteCopies(
@@ -221,16 +236,23 @@ interface ActiveRotation extends Rotation {
   readonly ended: readonly Membership[];
 }
 
-/** Returns the remaining work of an interrupted rotation, or null if there is none. */
-async function resumeRotation(context: RotationContext): Promise<ActiveRotation | null> {
-  const { name, clusterDir } = context;
+/** Returns null unless a rotation of this orderer's key is unfinished. */
+export function readRotation(clusterDir: ClusterDirectory, name: string): Rotation | null {
   const path = clusterDir.rotation(name);
   if (!existsSync(path)) return null;
-  const { key, channels } = parseJsonFile(path, readTextOrFail(path), rotationSchema, (fault) =>
+  return parseJsonFile(path, readTextOrFail(path), rotationSchema, (fault) =>
     rejected(
       `${fault} Delete the file, and add ${name} to any channel that it has left with "cairn member add".`,
     ),
   );
+}
+
+/** Returns the remaining work of an interrupted rotation, or null if there is none. */
+async function resumeRotation(context: RotationContext): Promise<ActiveRotation | null> {
+  const { name, clusterDir } = context;
+  const rotation = readRotation(clusterDir, name);
+  if (rotation === null) return null;
+  const { key, channels } = rotation;
   const states = await readAllChannelStates(context, { waitMs: 0 });
   const running = states.filter((state) => state.kind === 'confirmed');
   const half = running.find(
@@ -266,6 +288,13 @@ const unfinishedRemoval = (channel: string): CommandError =>
 export async function checkRotation(context: RotationContext): Promise<Rotation> {
   const { name, clusterDir } = context;
   const key = await keyOf(context);
+  // This also shows that the machine is reachable, before the orderer leaves any channel.
+  const stored = (await context.remote?.read()) ?? key;
+  if (stored !== key) {
+    throw rejected(
+      `${name} signs with ${key}, but the seed on its machine has the key ${stored}. Restore that seed first.`,
+    );
+  }
   if (hasData(clusterDir, name) && runningProcess(clusterDir, name) === null) {
     throw rejected(
       `${name} was not started by "cairn up" or "cairn orderer start". Start it with one of those commands first.`,
@@ -346,30 +375,15 @@ function describeEvenVoters(context: RotationContext, channel: string, voters: n
   return `${channel} has ${voters} voters. Without ${context.name}, ${keys} would be enough to sign for the channel. First ${remedy}.`;
 }
 
-async function change(
-  context: RotationContext,
-  state: ConfirmedState,
-  next: (members: readonly Member[]) => readonly Member[],
-  dryRun = false,
-): Promise<void> {
-  const edit = (settings: ChannelSettings) => ({ ...settings, members: next(settings.members) });
-  const options = { ...context.input, out: null, dryRun };
-  const affected = [context.name];
-  const isJoining = next(state.config.members).some(({ name }) => name === context.name);
-  const scope = { affected, joining: isJoining ? affected : [] };
-  const sent = await sendChange(state, edit, options, context, scope);
-  // The plan's warnings are omitted, because the rotation ends with the same members as before.
-  await finishChange({ ...sent, warnings: [] }, {}, context);
-}
-
-function leave(
+async function leave(
   context: RotationContext,
   state: ConfirmedState,
   key: string,
   dryRun = false,
 ): Promise<void> {
   const stays = (member: Member) => member.name !== context.name || member.key !== key;
-  return change(context, state, (members) => members.filter(stays), dryRun);
+  const input = { ...context.input, dryRun };
+  await editMembers(state, [context.name], (members) => members.filter(stays), input, context);
 }
 
 async function join(
@@ -381,7 +395,7 @@ async function join(
   const state = await readConfirmedState(channel, context);
   // Use the known key: an attacker with the orderer's login could report a different one.
   const added = { name: parseOrdererName(name), key, role };
-  await change(context, state, (members) =>
-    sortedByName([...members.filter((member) => member.name !== name), added]),
-  );
+  const next = (members: readonly Member[]) =>
+    sortedByName([...members.filter((member) => member.name !== name), added]);
+  await editMembers(state, [name], next, context.input, context);
 }

@@ -108,8 +108,14 @@ export async function describeQuorumRisk(
   clusterDir: ClusterDirectory,
   orderer: string,
 ): Promise<QuorumRisk | null> {
-  const replies = await withClusterUser(clusterDir, clientName, surveyAllChannels);
-  const needing = replies.filter((survey) => isNeeded(survey, orderer));
+  return findQuorumRisk(await withClusterUser(clusterDir, clientName, surveyAllChannels), orderer);
+}
+
+export function findQuorumRisk(
+  surveys: readonly ChannelAnswers[],
+  orderer: string,
+): QuorumRisk | null {
+  const needing = surveys.filter((survey) => isNeeded(survey, orderer));
   if (needing.length === 0) return null;
   const channels = needing.map(({ channel }) => channel).join(', ');
   const status = channelStatus(needing[0]!);

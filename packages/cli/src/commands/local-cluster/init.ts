@@ -1,13 +1,18 @@
-/** `cairn init`: creates the keys and configuration of a local cluster without starting it. */
+/** `cairn init`: creates the keys and configuration of a cluster without starting it. */
 
+import { existsSync } from 'node:fs';
 import {
   administratorName,
+  type ClusterDirectory,
+  hasMachines,
   organizationNameSchema,
   organizationOf,
+  parseMachineAddress,
   prepareCluster,
+  requireMachines,
   runningNames,
 } from '@cairn/cluster';
-import { clusterMismatch, formatCount } from '@cairn/toolkit';
+import { clusterMismatch, formatCount, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, quoteForShell } from '../../framework/command.ts';
 import { isLocal } from '../../framework/deployment.ts';
@@ -15,9 +20,13 @@ import {
   clusterOptions,
   clusterPrefixOption,
   dirDefault,
+  list,
   option,
+  text,
 } from '../../framework/options.ts';
-import { paint, warningLine } from '../../terminal/terminal.ts';
+import { typedCommand } from '../../framework/typed-commands.ts';
+import { columns } from '../../terminal/present.ts';
+import { paint, type Terminal, warningLine } from '../../terminal/terminal.ts';
 
 /** Warns about edited channel definitions, which have no effect on existing channels. */
 export const editedDefinitionNotes = (channels: readonly string[]): string[] =>
@@ -26,17 +35,41 @@ export const editedDefinitionNotes = (channels: readonly string[]): string[] =>
     return paint('yellow', note);
   });
 
+const PORT_OPTIONS = ['natsPort', 'httpPort', 'operationsPort'];
+
+function describeMachines(clusterDir: ClusterDirectory, terminal: Terminal): string[] {
+  const rows = requireMachines(clusterDir).map(({ name, host, runsNats }) => [
+    `  ${name}`,
+    host,
+    runsNats ? 'with a NATS server' : '',
+  ]);
+  const isDeployed = existsSync(clusterDir.package);
+  const deploy = `cairn deploy${isDeployed ? '' : ' --package cairn-cli-VERSION.tgz'}`;
+  return [columns(rows), `Next: ${typedCommand(terminal, deploy)}`];
+}
+
 export const initCommand = defineCommand({
   name: 'init',
   summary: 'Create keys and configuration for NATS and the orderers',
   examples: {
     'cairn init': 'set up five orderers in ./.cairn',
     'cairn init --orderers 3 --dir /tmp/three': 'set up three orderers in another directory',
+    'cairn init --machines ledger1,ledger2,ledger3 --dir cluster':
+      'set up three machines, and then run "cairn deploy"',
     'cairn init --channels-dir ./my-channels': 'use your own channel definitions',
     'cairn init --organization acme': 'set up one orderer, for ledgers that you share with others',
   },
   schema: z.object({
     ...clusterOptions,
+    machines: option(
+      list.optional(),
+      'Comma-separated machines for "cairn deploy", as HOST or USER@HOST; each runs one orderer, and the first three also run NATS',
+      { valueName: 'HOSTS' },
+    ),
+    httpsCertFile: text(
+      "Certificate chain and key (PEM) with which the machines serve the REST API; default: only on each machine's loopback address",
+      { valueName: 'FILE' },
+    ),
     prefix: clusterPrefixOption,
     organization: option(
       organizationNameSchema.optional(),
@@ -44,37 +77,53 @@ export const initCommand = defineCommand({
       { valueName: 'NAME' },
     ),
   }),
-  run: async (input, { clusterDir, terminal }) => {
+  run: async (input, { clusterDir, terminal, typed }) => {
     if (runningNames(clusterDir).length > 0) {
       throw clusterMismatch(
         `The cluster in ${clusterDir.directory} is running; stop it with "cairn down" first.`,
       );
     }
-    const report = await prepareCluster(clusterDir, input, { startsOrderers: false });
+    const machines = input.machines?.map(parseMachineAddress);
+    const isDeployment = machines !== undefined || hasMachines(clusterDir);
+    if (!isDeployment && input.httpsCertFile !== undefined)
+      throw usageError('--https-cert-file requires --machines.');
+    const port = PORT_OPTIONS.find((key) => isDeployment && typed?.includes(key));
+    if (port !== undefined)
+      throw usageError(
+        'Machines use fixed ports, so the port options are only for a local cluster.',
+      );
+    const report = isDeployment
+      ? await (await import('@cairn/cluster/machines')).prepareMachines(clusterDir, {
+          ...input,
+          machines,
+        })
+      : await prepareCluster(clusterDir, input, { startsOrderers: false });
     const { cluster, keysMade, channelsEdited, spareAdministrator } = report;
     const keys = keysMade === 0 ? 'all keys kept' : `${formatCount(keysMade, 'key')} created`;
     const dir = input.dir === dirDefault ? '' : ` --dir ${quoteForShell(input.dir)}`;
     const organization = organizationOf(clusterDir);
-    const text = [
+    const lines = [
       `${clusterDir.directory}: ${formatCount(cluster.orderers.length, 'orderer')}, ${keys}.`,
     ];
-    if (organization === null) {
+    if (isDeployment) {
+      lines.push(...describeMachines(clusterDir, terminal));
+    } else if (organization === null) {
       if (isLocal({ dir: clusterDir.directory }, terminal))
-        text.push(`Next, on this machine: cairn up${dir}, which creates the channels`);
-      text.push('For several machines: docs/operations/deploy.md');
+        lines.push(`Next, on this machine: cairn up${dir}, which creates the channels`);
+      lines.push('For several machines: docs/operations/deploy.md');
     } else {
-      text.push(
+      lines.push(
         `Next: create the certificates (docs/guides/organizations.md), and run cairn organization export --route HOST:PORT --out ${organization}.yaml${dir}`,
         `Back up ${clusterDir.signingSeed(administratorName)}, the only key that signs for ${organization}.`,
       );
     }
     if (spareAdministrator !== null) {
-      text.push(
+      lines.push(
         `Move to a safe place: ${spareAdministrator}`,
         '  This spare key can change channels if the main administrator key is lost.',
       );
     }
     for (const warning of report.warnings) terminal.note(warningLine(warning));
-    return { json: report, text, notes: editedDefinitionNotes(channelsEdited) };
+    return { json: report, text: lines, notes: editedDefinitionNotes(channelsEdited) };
   },
 });

@@ -32,6 +32,7 @@ import { unreportedArchiveFindings } from '../../doctor/archives.ts';
 import { firstFullDisk } from '../../doctor/cluster.ts';
 import { examineOrdererFiles } from '../../doctor/orderer.ts';
 import { examineOrganizationFiles, examinePartners } from '../../doctor/organization.ts';
+import { examineReplacements } from '../../doctor/replacements.ts';
 import { explainWrongKeys } from '../../doctor/wrong-keys.ts';
 import { defineCommand, type Result } from '../../framework/command.ts';
 import type { ConnectedSession } from '../../framework/connection.ts';
@@ -226,6 +227,7 @@ async function localNotes(session: StatusSession, status: ClusterStatus): Promis
       `New signing keys are not in effect yet (${names.join(', ')}). If the rotation was interrupted, repeat "${command}".`,
   );
   const shared = [
+    ...examineReplacements(clusterDir),
     ...examineOrganizationFiles(clusterDir),
     ...(await examinePartners(session, administratorOf(session))),
   ]

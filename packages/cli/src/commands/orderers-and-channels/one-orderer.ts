@@ -3,6 +3,7 @@
 import {
   type ClusterDirectory,
   describeQuorumRisk,
+  hasMachines,
   isNatsRunning,
   type QuorumRisk,
   requireOrderer,
@@ -13,11 +14,12 @@ import {
   waitForCatchUp,
   withProcessLock,
 } from '@cairn/cluster';
-import { nullOnCairnError, unavailable } from '@cairn/toolkit';
+import { nullOnCairnError, unavailable, usageError } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
 import { describeRemote, isLocal } from '../../framework/deployment.ts';
+import { defaultMachinesInput, withMachines } from '../../framework/machines.ts';
 import {
   commonOptions,
   ordererArgument,
@@ -79,6 +81,14 @@ async function stop(
 ): Promise<Result> {
   const { clusterDir } = session;
   requireOrderer(clusterDir, orderer);
+  if (hasMachines(clusterDir)) {
+    const wasRunning = await withMachines(
+      defaultMachinesInput(session),
+      session,
+      (machines, context) => machines.stopOnMachine(orderer, force, context),
+    );
+    return resultOf(orderer, stopResultTexts[wasRunning ? 'stopped' : 'notRunning']);
+  }
   const stopIfSafe = async (): Promise<Result> => {
     const risk = force ? null : await stopRisk(clusterDir, orderer);
     if (risk === null)
@@ -98,6 +108,14 @@ async function start(
 ): Promise<Result> {
   const { clusterDir, terminal } = session;
   requireOrderer(clusterDir, orderer);
+  if (hasMachines(clusterDir)) {
+    const wasRunning = await withMachines(
+      defaultMachinesInput(session),
+      session,
+      (machines, context) => machines.startOnMachine(orderer, context),
+    );
+    return resultOf(orderer, wasRunning ? 'was already running' : 'started');
+  }
   const wasRunning = runningProcess(clusterDir, orderer) !== null;
   if (!(await isNatsRunning(clusterDir))) {
     const message = `The cluster in ${clusterDir.directory} is not running on this machine.`;
@@ -140,6 +158,10 @@ export const killCommand = defineCommand({
   schema: z.object(options),
   run: async ({ json, orderer }, session) => {
     const { clusterDir, terminal } = session;
+    if (hasMachines(clusterDir))
+      throw usageError(
+        `Only a local orderer can be killed. Run "cairn orderer stop ${orderer}" instead.`,
+      );
     const risk = await stopRisk(clusterDir, orderer);
     if (risk !== null && !json) terminal.note(warningLine(risk.reason));
     return stopResultOf(orderer, await stopOrderer(clusterDir, orderer, true), session);

@@ -1,10 +1,12 @@
 /**
  * `cairn orderer`: runs an orderer in this process, which is how systemd, containers and `cairn up`
- * start one. SIGHUP reopens the log file. The command can also add an orderer to a cluster, remove
- * one, or rotate its key.
+ * start one. SIGHUP reopens the log file. The command can also add an orderer to a cluster,
+ * replace or remove one, or rotate its key.
  */
 
 import {
+  findMachine,
+  hasMachines,
   prefixInEffect,
   requireAccess,
   requireClusterFile,
@@ -29,20 +31,25 @@ import {
 import { confirm } from '../../framework/confirm.ts';
 import { withAdministration } from '../../framework/connection.ts';
 import { describeUsersUpdate, isLocal } from '../../framework/deployment.ts';
+import { deployContextOf, ownConnectionInput } from '../../framework/machines.ts';
 import {
   argument,
   clusterPrefixOption,
   connectionOptionNames,
   connectionOptions,
-  optionalOrdererArgument,
+  names,
+  option,
   optionalText,
+  overwriteOption,
   setting,
+  text,
   toggle,
 } from '../../framework/options.ts';
 import { quotedCommand, typedCommand } from '../../framework/typed-commands.ts';
 import { tick } from '../../terminal/present.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { changeOptions } from './channel/change.ts';
+import { addOnMachine, replaceOnMachines } from './orderer-machines.ts';
 
 /**
  * Exits without running any more code, because that code could acknowledge data that is not on
@@ -61,14 +68,17 @@ function exitImmediately(terminal: Terminal, error: unknown): never {
  * parsed as an argument of `cairn orderer`.
  */
 const ACTIONS =
-  'start, stop, restart, kill, drain, undrain, backup, restore, accept-log-loss, downgrade, add, remove or rotate-key';
+  'start, stop, restart, kill, drain, undrain, backup, restore, accept-log-loss, downgrade, add, replace, remove or rotate-key';
 
 const schema = z.object({
   action: argument(
-    z.enum(['add', 'remove', 'rotate-key'], `must be ${ACTIONS}`).optional(),
-    'Action on the cluster in --dir: add, remove or rotate-key (replace a signing key)',
+    z.enum(['add', 'replace', 'remove', 'rotate-key'], `must be ${ACTIONS}`).optional(),
+    'Action on the cluster in --dir: add, replace, remove or rotate-key (replace a signing key)',
   ),
-  name: optionalOrdererArgument('Name of the orderer to act on'),
+  name: argument(z.string().optional(), 'Name of the orderer to act on', {
+    words: 'orderers',
+    descriptionByAction: { replace: 'Name of the lost orderer, or several separated by commas' },
+  }),
   config: setting(optionalText, 'Configuration file (YAML) of the orderer to run', {
     valueName: 'FILE',
     descriptionByAction: {
@@ -77,7 +87,22 @@ const schema = z.object({
   }),
   all: toggle(
     'Rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',
+    { descriptionByAction: { add: 'With --machine: join every channel' } },
   ),
+  machine: text('Machine to set up over SSH, as HOST or USER@HOST', {
+    valueName: 'HOST',
+    descriptionByAction: {
+      replace: "New machine, as HOST or USER@HOST; default: the lost machine's host name",
+    },
+  }),
+  channels: option(names.optional(), 'With --machine: comma-separated channels to join', {
+    alias: 'c',
+    excludes: 'all',
+    words: 'channels',
+  }),
+  learner: toggle('With --machine: join as a learner, which does not vote'),
+  backup: text('Backup of another member with which to seed the new machine', { valueName: 'DIR' }),
+  overwrite: overwriteOption,
   yes: toggle('Skip the confirmation prompt about withdrawn channels'),
   ...connectionOptions,
   prefix: clusterPrefixOption,
@@ -94,21 +119,27 @@ function ordererNameIn({ name }: Input): string {
 async function add(input: Input, session: CommandSession): Promise<Result> {
   const { clusterDir, terminal } = session;
   const name = ordererNameIn(input);
+  if (input.machine !== undefined) return await addOnMachine(name, input, session);
   const { addOrderer } = await import('@cairn/cluster/orderers');
   const added = await withProcessLock(clusterDir, () => addOrderer(clusterDir, { ...input, name }));
   const { configuration, isRunning } = added;
   const [channel = 'CHANNEL'] = requireClusterFile(clusterDir).channels;
   const start = isLocal(input, terminal)
     ? `Start it with ${quotedCommand(terminal, 'cairn up')}.`
-    : 'Install and start it on its machine: see docs/operations/maintain.md.';
+    : hasMachines(clusterDir)
+      ? `Give it a machine with ${quotedCommand(terminal, `cairn orderer add ${name} --machine HOST`)}.`
+      : 'Install and start it on its machine: see docs/operations/maintain.md.';
   const lines = [
     `${tick} ${name} ${isRunning ? 'is running' : 'is ready to start'}.`,
     `  configuration  ${configuration}`,
-    ...(isRunning ? [] : [`  ${describeUsersUpdate(clusterDir)}`, `  ${start}`]),
+    ...(isRunning ? [] : [`  ${describeUsersUpdate(clusterDir, terminal)}`, `  ${start}`]),
     `  next           ${typedCommand(terminal, `cairn member add ${name} -c ${channel}`)}`,
   ];
   return { json: added, text: lines };
 }
+
+const replace = (input: Input, session: CommandSession): Promise<Result> =>
+  replaceOnMachines(ordererNameIn(input), input, session);
 
 async function withClusterLock<T>(
   input: Input,
@@ -118,22 +149,27 @@ async function withClusterLock<T>(
   const { clusterDir } = session;
   if (input.name !== undefined) requireOrderer(clusterDir, input.name);
   const prefix = input.prefix ?? prefixInEffect(clusterDir, requireClusterFile(clusterDir));
-  return await withProcessLock(clusterDir, () =>
-    withAdministration({ ...input, prefix }, session, work),
-  );
+  const options = hasMachines(clusterDir)
+    ? ownConnectionInput(input, session)
+    : { ...input, prefix };
+  return await withProcessLock(clusterDir, () => withAdministration(options, session, work));
 }
 
 async function remove(input: Input, session: CommandSession): Promise<Result> {
   const name = ordererNameIn(input);
   const { removeOrderer } = await import('@cairn/cluster/orderers');
+  const machine = findMachine(session.clusterDir, name);
+  const remote =
+    machine &&
+    (await import('@cairn/cluster/machines')).retireOn(machine, deployContextOf(input, session));
+  const ask = (loss: string) => confirm(session, { loss, word: name, yes: input.yes });
   const removed = await withClusterLock(input, session, (connection) =>
-    removeOrderer(name, connection, observerOf(session), (loss) =>
-      confirm(session, { loss, word: name, yes: input.yes }),
-    ),
+    removeOrderer(name, connection, observerOf(session), ask, remote),
   );
-  const text = [`${tick} ${name} is no longer in the cluster.`, `  data  ${removed.kept}`];
-  if (!isLocal(input, session.terminal)) text.push(`  ${describeUsersUpdate(session.clusterDir)}`);
-  return { json: removed, text };
+  const lines = [`${tick} ${name} is no longer in the cluster.`, `  data  ${removed.kept}`];
+  if (!isLocal(input, session.terminal))
+    lines.push(`  ${describeUsersUpdate(session.clusterDir, session.terminal)}`);
+  return { json: removed, text: lines };
 }
 
 const BACKUP_ADVICE =
@@ -153,27 +189,32 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
   if (!all) ordererNameIn(input);
   const rotation = await import('@cairn/cluster/rotation');
   rotation.rejectRotationInOrganization(session.clusterDir, name);
+  const { remoteKeyOf } = await import('@cairn/cluster/machines');
   return await withClusterLock(input, session, async (connection) => {
-    const common = { ...connection, input, observer: observerOf(session) };
+    const contextOf = (orderer: string) => {
+      const machine = findMachine(session.clusterDir, orderer);
+      const remote = machine && remoteKeyOf(machine, deployContextOf(input, session));
+      return { ...connection, input, observer: observerOf(session), name: orderer, remote };
+    };
     let hasRotated = false;
     const one = async (orderer: string): Promise<boolean> => {
-      const rotated = await rotation.rotateKey({ ...common, name: orderer });
+      const rotated = await rotation.rotateKey(contextOf(orderer));
       const { key, channels } = rotated;
       const where = channels.join(', ') || 'no channel';
       const remoteSteps = `  Stop it on its machine, run ${quotedCommand(terminal, 'cairn orderer rotate-key --config FILE')} there, and start it.
   Then repeat this command to add the orderer back to its channels.
   In a container, the keys are read-only, so follow "Rotate a signing key" in docs/operations/containers.md.`;
-      const text =
+      const outcome =
         key === null
           ? `${tick} ${orderer} has left ${where}.\n${remoteSteps}`
           : `${tick} ${orderer} signs with ${key}.\n  member of  ${where}`;
-      terminal.print(json ? JSON.stringify(rotated) : text);
+      terminal.print(json ? JSON.stringify(rotated) : outcome);
       hasRotated ||= key !== null;
       return key !== null;
     };
     if (all) {
       await rotateAll(connection.clusterDir, name ?? null, {
-        check: (orderer) => rotation.checkRotation({ ...common, name: orderer }),
+        check: (orderer) => rotation.checkRotation(contextOf(orderer)),
         rotate: (orderer, left) => {
           terminal.note(`${left} ${left === 1 ? 'key is' : 'keys are'} left to replace.`);
           return one(orderer);
@@ -222,7 +263,8 @@ export const ordererCommand = defineCommand({
   name: 'orderer',
   summary: 'Run, start, stop, drain, back up, add or remove an orderer',
   actions: {
-    'add <name>': 'Add an orderer to the cluster directory',
+    'add <name>': 'Add an orderer to the cluster',
+    'replace <name>': 'Replace a lost machine, and return its orderer to its channels',
     'remove <name>': 'Remove an orderer that is in no channel, and destroy its signing key',
     'rotate-key [name]': 'Replace the signing key of an orderer',
   },
@@ -235,6 +277,11 @@ export const ordererCommand = defineCommand({
       'set the configuration file with a variable',
     'cairn orderer add orderer6': 'create its keys and configuration, and start it',
     'cairn member add orderer6 -c mychannel': 'add the new orderer to a channel',
+    'cairn orderer add orderer4 --machine ledger4 --all':
+      'set up a new machine, and wait until its orderer votes in every channel',
+    'cairn orderer replace orderer3':
+      'set up an empty machine that has the host name of the lost one',
+    'cairn orderer replace orderer3 --machine ledger7': 'use a machine with another host name',
     'cairn orderer rotate-key orderer1': 'replace its signing key without interrupting ordering',
     'cairn orderer rotate-key orderer1 --all': 'replace its key after a theft, then all other keys',
     'cairn orderer rotate-key --config orderer.yaml':
@@ -245,7 +292,12 @@ export const ordererCommand = defineCommand({
   handlesInterrupt: true,
   schema,
   modes: {
+    'add --machine': [
+      ...(['name', 'channels', 'all', 'learner', 'backup', 'overwrite', 'signWith'] as const),
+      ...connectionOptionNames,
+    ],
     add: ['name', 'prefix'],
+    replace: ['name', 'machine', 'backup', 'overwrite', 'signWith', ...connectionOptionNames],
     remove: ['name', 'yes', ...connectionOptionNames],
     'rotate-key --all': ['name', 'signWith', ...connectionOptionNames],
     'rotate-key <name>': ['signWith', ...connectionOptionNames],
@@ -254,7 +306,7 @@ export const ordererCommand = defineCommand({
   },
   run: async (input, session) => {
     if (input.action === undefined) return await runInForeground(input, session);
-    const act = { add, remove, 'rotate-key': rotate }[input.action];
+    const act = { add, replace, remove, 'rotate-key': rotate }[input.action];
     try {
       return await unlessInterrupted(session.signal, act(input, session));
     } catch (error) {

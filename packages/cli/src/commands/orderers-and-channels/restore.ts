@@ -4,6 +4,7 @@ import { existsSync } from 'node:fs';
 import {
   type ClusterDirectory,
   dataDirectoryOf,
+  hasMachines,
   readClusterFile,
   requireOrderer,
 } from '@cairn/cluster';
@@ -17,16 +18,18 @@ import {
 } from '@cairn/store';
 import { rejected, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
-import { defineCommand } from '../../framework/command.ts';
+import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
+import { defaultMachinesInput, withMachines } from '../../framework/machines.ts';
 import {
   argument,
   commonOptions,
+  offlineDirOption,
   optionalOrdererArgument,
   outputDirectory,
   setting,
   toggle,
 } from '../../framework/options.ts';
-import { withTypedCommands } from '../../framework/typed-commands.ts';
+import { typedCommand, withTypedCommands } from '../../framework/typed-commands.ts';
 import { tick } from '../../terminal/present.ts';
 import { withProgress } from '../../terminal/progress.ts';
 import { warningLine } from '../../terminal/terminal.ts';
@@ -34,7 +37,7 @@ import { type BackupReview, reviewBackup } from './restore-review.ts';
 
 const restoreSchema = z.object({
   backup: argument(z.string().min(1), 'Directory that contains the backup'),
-  orderer: optionalOrdererArgument('Name of an orderer in the local cluster'),
+  orderer: optionalOrdererArgument('Name of an orderer in the cluster directory'),
   to: setting(
     outputDirectory.optional(),
     'Data directory to restore to, for an orderer outside the local cluster',
@@ -43,13 +46,41 @@ const restoreSchema = z.object({
   force: toggle(
     'Restore even if the backup is damaged or holds another ledger, or if the directory has data, which is kept under another name',
   ),
+  offlineDir: offlineDirOption(
+    "Directory with the orderer's offline seed, if its machine has been replaced",
+  ),
   ...commonOptions,
 });
 
-function targetOf(
-  { orderer, to }: z.output<typeof restoreSchema>,
-  clusterDir: ClusterDirectory,
-): string {
+type Input = z.output<typeof restoreSchema>;
+
+/** The machine's own CLI checks the backup, and its warnings are passed on. */
+async function restoreOnMachine(
+  name: string,
+  input: Input,
+  session: CommandSession,
+): Promise<Result> {
+  const { terminal } = session;
+  requireOrderer(session.clusterDir, name);
+  const restored = await withMachines(
+    defaultMachinesInput(session),
+    session,
+    ({ restoreOrderer }, context) => restoreOrderer(name, input, context),
+  );
+  const { host, lost } = restored;
+  const next =
+    lost.length === 0
+      ? ['  It fetches newer blocks from the other members and then regains its vote.']
+      : [
+          `  ${lost.join(', ')} lost all data. If no other orderer has any, continue with:`,
+          `    ${typedCommand(terminal, 'cairn recover --all')}`,
+          `    ${typedCommand(terminal, `cairn orderer replace ${lost.join(',')}`)}`,
+        ];
+  const text = [`${tick} Restored the backup on ${host}, and started ${name}.`, ...next];
+  return { json: { ...restored, from: input.backup }, text };
+}
+
+function targetOf({ orderer, to }: Input, clusterDir: ClusterDirectory): string {
   if (to !== undefined && orderer === undefined) return to;
   if (orderer === undefined || to !== undefined) {
     throw usageError('Specify either an orderer name or a data directory with --to.');
@@ -78,11 +109,18 @@ export const restoreCommand = defineCommand({
     'cairn orderer restore PATH orderer5': 'restore, then run "cairn orderer start orderer5"',
     'cairn orderer restore /backup/orderer5 --to /var/lib/cairn/orderer5':
       'restore an orderer outside a local cluster',
+    'cairn orderer restore PATH orderer1 --offline-dir /mnt/offline':
+      'set up an empty machine from a backup and an offline seed',
     'cairn orderer restore PATH orderer5 --force': 'keep the existing data under another name',
   },
   schema: restoreSchema,
-  run: async (input, { clusterDir, terminal }) => {
+  run: async (input, session) => {
+    const { clusterDir, terminal } = session;
     const { backup: from, orderer, force } = input;
+    if (orderer !== undefined && input.to === undefined && hasMachines(clusterDir))
+      return await restoreOnMachine(orderer, input, session);
+    if (input.offlineDir !== undefined)
+      throw usageError('--offline-dir is only for an orderer that "cairn deploy" manages.');
     const to = targetOf(input, clusterDir);
     const warnings: string[] = [];
     const warn = (message: string): void => {

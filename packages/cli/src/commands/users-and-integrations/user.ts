@@ -10,6 +10,7 @@ import {
   type ClusterFile,
   describeAccess,
   describeExpiry,
+  hasMachines,
   listUsers,
   natsUserOf,
   readClusterFile,
@@ -25,7 +26,7 @@ import type { UserAccess } from '@cairn/transport';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
 import { canPrompt, confirm } from '../../framework/confirm.ts';
-import { describeUsersUpdate, isLocal } from '../../framework/deployment.ts';
+import { DEPLOY_ADVICE, describeUsersUpdate, isLocal } from '../../framework/deployment.ts';
 import {
   argument,
   clusterPrefixOption,
@@ -34,7 +35,7 @@ import {
   option,
   toggle,
 } from '../../framework/options.ts';
-import { quotedCommand, typedCommand } from '../../framework/typed-commands.ts';
+import { quotedCommand, typedCommand, withTypedCommands } from '../../framework/typed-commands.ts';
 import { durationMsSchema } from '../../since.ts';
 import { columns, tick } from '../../terminal/present.ts';
 import { warningLine } from '../../terminal/terminal.ts';
@@ -87,6 +88,7 @@ const describeAdded = (name: string, isNew: boolean): string =>
 function tokenFileNotes({ clusterDir, terminal }: CommandSession): string[] {
   const { directory, httpUsers, httpAccess } = clusterDir;
   const hasAccessFile = existsSync(httpAccess);
+  if (hasMachines(clusterDir)) return [`  ${withTypedCommands(terminal, DEPLOY_ADVICE)}`];
   if (isLocal({ dir: directory }, terminal))
     return hasAccessFile ? [`  Wherever you copy the users file, copy ${httpAccess} too.`] : [];
   const files = hasAccessFile ? `${httpAccess} and then ${httpUsers}` : httpUsers;
@@ -115,7 +117,7 @@ async function addNatsUser(
     text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
     if (clusterState === 'stopped' && isLocal({ dir: clusterDir.directory }, terminal))
       text.push(`  ${quotedCommand(terminal, 'cairn up')} will load the user.`);
-    if (clusterState === 'stopped') text.push(`  ${describeUsersUpdate(clusterDir)}`);
+    if (clusterState === 'stopped') text.push(`  ${describeUsersUpdate(clusterDir, terminal)}`);
   }
   return {
     json: { ...user, place: clusterState, permissions: natsUser.permissions },
@@ -136,6 +138,12 @@ async function confirmFirstToken(yes: boolean, session: CommandSession): Promise
   await confirm(session, { loss, word: 'yes', yes });
 }
 
+/** Without HTTPS, a machine serves the REST API only to itself. */
+function restAddressOf({ clusterDir }: CommandSession): string {
+  if (!hasMachines(clusterDir)) return 'http://HOST';
+  return existsSync(clusterDir.httpsCertificate) ? 'https://HOST:8080' : 'http://127.0.0.1:8080';
+}
+
 async function addTokenUser(
   session: CommandSession,
   cluster: ClusterFile | null,
@@ -145,7 +153,7 @@ async function addTokenUser(
   const { clusterDir, terminal } = session;
   const user = await addHttpUser(clusterDir, spec);
   const local = isLocal({ dir: clusterDir.directory }, terminal) ? cluster : null;
-  const address = local?.orderers[0]?.http ?? 'http://HOST';
+  const address = local?.orderers[0]?.http ?? restAddressOf(session);
   const path = access.channels === null ? '' : `/${access.channels[0]}`;
   const request = `curl -H "Authorization: Bearer $(cat ${user.tokenFile})" ${address}/v1/channels${path}`;
   const facts = factLines({ may: describeAccess(access), token: user.tokenFile, try: request });
@@ -153,7 +161,8 @@ async function addTokenUser(
   if (user.expiresAt !== undefined) text.push(`  The token ${describeExpiry(user)}.`);
   if (user.isFirst) text.push('  From now on, every request to the REST API needs a token.');
   if (local === null) {
-    text.push(`  Orderers and gateways need ${user.usersFile} as CAIRN_HTTP_USERS_FILE.`);
+    if (!hasMachines(clusterDir))
+      text.push(`  Orderers and gateways need ${user.usersFile} as CAIRN_HTTP_USERS_FILE.`);
     text.push(...tokenFileNotes(session));
   }
   return { json: user, text, notes: user.warnings.map(warningLine) };
@@ -200,7 +209,8 @@ async function remove(session: CommandSession, name: string): Promise<Result> {
       `  If a channel lists it as a writer, run ${quotedCommand(terminal, `cairn writer remove ${signingKey} -c CHANNEL`)}`,
     );
   }
-  if (!isCutOff) text.push(`  ${describeUsersUpdate(clusterDir)}`);
+  const isDeployedToken = removed.kind === 'http' && hasMachines(clusterDir);
+  if (!isCutOff && !isDeployedToken) text.push(`  ${describeUsersUpdate(clusterDir, terminal)}`);
   if (removed.kind === 'http') text.push(...tokenFileNotes(session));
   const notes = [
     '  No REST API users remain, but a token is still required.',

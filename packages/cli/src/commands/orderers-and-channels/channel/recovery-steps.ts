@@ -3,10 +3,10 @@
  * clients, so a step that the channel's state cannot rule out is listed with its condition.
  */
 
-import { isForeignOrderer, type Recovery } from '@cairn/cluster';
+import { hasMachines, isForeignOrderer, type Recovery } from '@cairn/cluster';
 import { formatList } from '@cairn/toolkit';
 import type { ConnectedSession } from '../../../framework/connection.ts';
-import { typedCommand } from '../../../framework/typed-commands.ts';
+import { quotedCommand, typedCommand } from '../../../framework/typed-commands.ts';
 import { wrapText } from '../../../terminal/present.ts';
 
 type Reader = Pick<ConnectedSession, 'clusterDir' | 'terminal'>;
@@ -53,10 +53,13 @@ function memberSteps(recoveries: readonly Recovery[], { clusterDir, terminal }: 
   const foreign = others.filter(({ isForeign }) => isForeign);
   const namesIn = (some: typeof others) => [...new Set(some.map(({ name }) => name))].join(', ');
   const effect = 'The command saves any abandoned blocks, and waits until the member has rejoined.';
+  const replacement = hasMachines(clusterDir)
+    ? `If machines are permanently lost, name their orderers in ${quotedCommand(terminal, 'cairn orderer replace A,B')} instead.`
+    : 'Replace a machine that is permanently lost.';
   const steps: Step[] = [];
   if (own.length > 0) {
     steps.push({
-      text: `Bring back ${namesIn(own)}, because new blocks have only one copy until then. Start each orderer with the data that it still has, and run its command. ${effect} Replace a machine that is permanently lost.`,
+      text: `Bring back ${namesIn(own)}, because new blocks have only one copy until then. Start each orderer with the data that it still has, and run its command. ${effect} ${replacement}`,
       commands: own.map(({ command }) => typedCommand(terminal, command)),
       page: 'operations/recover.md#bring-back-the-other-members',
     });

@@ -1,0 +1,304 @@
+/**
+ * Adds an orderer on a new machine, and replaces lost machines.
+ *
+ *   Step of a replacement                          Skipped on a rerun if
+ *   ---------------------------------------------  ---------------------------------
+ *   1. Record the orderer's channels and roles     the machine has a key
+ *   2. Remove the old key from those channels      the machine has a key
+ *   3. Revoke the old login                        the machine has a key
+ *   4. Set up the machine, which generates a key   nothing differs
+ *   5. Add the new key to the channels             they list that key
+ *
+ * The new orderer starts only after step 2, so it never sends a frame that its peers would reject.
+ */
+import { existsSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { discoverOrderers } from '@cairn/client/administration';
+import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
+import { makeDirectory, movePath, removeFile } from '@cairn/platform/files';
+import { rejected, retryOnCode, usageError } from '@cairn/toolkit';
+import { CairnError, cairnError } from '@cairn/transport';
+import { type Administration, mapConcurrently } from '../channels/administration.ts';
+import type { SignerInput } from '../channels/approvals.ts';
+import { readAllChannelStates } from '../channels/inventory.ts';
+import { editMembers } from '../channels/member-changes.ts';
+import { roleOf } from '../channels/plan.ts';
+import { channelsOfOrderer, isRemovedLedger } from '../channels/roles.ts';
+import { readConfirmedState, requireConfirmed } from '../channels/state.ts';
+import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
+import { isRemovedHere } from '../directory/genesis.ts';
+import { generateSeed, signingKeyOf } from '../directory/keys.ts';
+import { withFileLock } from '../directory/lock.ts';
+import {
+  findMachine,
+  type Machine,
+  type MachineAddress,
+  requireMachine,
+  saveMachine,
+} from '../directory/machines-file.ts';
+import { organizationOf } from '../directory/own-organization.ts';
+import type { ClusterDirectory } from '../directory/paths.ts';
+import { prefixInEffect } from '../directory/prefix.ts';
+import { sortedByName, writeNatsConfiguration } from '../directory/user-lists.ts';
+import { addOrderer, requireOrdererName } from '../lifecycle/orderers.ts';
+import { readRotation, rejectRotationInOrganization } from '../lifecycle/rotate-key.ts';
+import type { DeployContext } from './quorum.ts';
+import { requireBackup, restoreOnMachine } from './restore.ts';
+import { Rollout, targetsOf } from './rollout.ts';
+import { moveNatsAddress } from './setup.ts';
+import { labelOf } from './ssh.ts';
+
+interface Membership {
+  readonly channel: string;
+  readonly role: MemberRole;
+}
+
+interface MachineRequest extends SignerInput {
+  /** A backup with which to seed the new machine. */
+  readonly backup?: string | undefined;
+  readonly overwrite?: boolean | undefined;
+}
+
+export interface OrdererReport {
+  readonly name: string;
+  readonly host: string;
+  readonly key: string;
+  readonly channels: readonly Membership[];
+}
+
+export interface MachinesReport {
+  readonly orderers: readonly OrdererReport[];
+  /** Set if the task is complete, but other machines do not match the cluster directory. */
+  readonly failure: Error | null;
+}
+
+const CHANNELS_AT_ONCE = 8;
+/** NATS can keep routing requests to a server for this long after its machine is lost. */
+const LOST_SERVER_MS = 60_000;
+
+const administer = <T>(context: DeployContext, work: (session: Administration) => Promise<T>) =>
+  context.asAdministrator((connection) => work({ ...connection, observer: context.observer }));
+
+function requireFreeHost(
+  clusterDir: ClusterDirectory,
+  name: string,
+  { host }: MachineAddress,
+): void {
+  const other = targetsOf(clusterDir).find((it) => it.host === host && it.name !== name);
+  if (other !== undefined) throw usageError(`${host} is already the machine of ${other.name}.`);
+}
+
+export interface AddRequest extends MachineRequest {
+  readonly address: MachineAddress;
+  readonly channels: readonly string[] | 'all';
+  readonly role: MemberRole;
+}
+
+export async function addMachine(name: string, request: AddRequest, context: DeployContext) {
+  const { clusterDir } = context;
+  const { address, role, backup, overwrite } = request;
+  requireOrdererName(clusterDir, name);
+  requireFreeHost(clusterDir, name, address);
+  if (backup !== undefined) requireBackup(backup);
+  const present = targetsOf(clusterDir).find((target) => target.name === name);
+  if (present?.hasOrderer && present.host !== address.host) {
+    throw rejected(
+      `${name} is already on ${present.host}. Choose another name, or move it with "cairn orderer replace ${name} --machine ${address.host}".`,
+    );
+  }
+  const channels = await administer(context, (session) => findChannels(request.channels, session));
+  const machine = { runsNats: false, ...findMachine(clusterDir, name), name, ...address };
+  // A mistyped or unsuitable host must leave no trace in the cluster directory.
+  (await Rollout.plan({ candidate: machine, overwrite }, context)).require(name);
+  await withFileLock(clusterDir, () => record(clusterDir, machine));
+  await addOrderer(clusterDir, { name, hasRemoteSeed: organizationOf(clusterDir) === null });
+  const returnsTo = channels.map((channel) => ({ channel, role }));
+  return await setUpAndJoin([{ ...machine, returnsTo }], request, context);
+}
+
+async function findChannels(names: readonly string[] | 'all', session: Administration) {
+  if (names.length === 0) return [];
+  if (organizationOf(session.clusterDir) !== null) {
+    throw usageError(
+      'An organization adds a member with the signatures of the others. Omit the channels, and then follow docs/guides/organizations.md.',
+    );
+  }
+  const states =
+    names === 'all'
+      ? await readAllChannelStates(session)
+      : await Promise.all(names.map((name) => readConfirmedState(name, session)));
+  return states
+    .filter((state) => !isRemovedLedger(state, session.clusterDir))
+    .map((state) => requireConfirmed(state).channel);
+}
+
+export interface ReplaceRequest extends MachineRequest {
+  /** The new machine, unless it has taken over the host name of the lost one. */
+  readonly address?: MachineAddress | undefined;
+}
+
+/** Several orderers leave in one change, because a channel may have no quorum after only one has. */
+export async function replaceMachines(
+  names: readonly string[],
+  request: ReplaceRequest,
+  context: DeployContext,
+): Promise<MachinesReport & { readonly intact: readonly string[] }> {
+  const { clusterDir } = context;
+  const { address, backup, overwrite } = request;
+  rejectRotationInOrganization(clusterDir, names[0]);
+  for (const name of names) requireOrderer(clusterDir, name);
+  if (address !== undefined && names.length > 1)
+    throw usageError(
+      '--machine applies to one orderer. Replace the others with separate commands.',
+    );
+  if (address !== undefined) requireFreeHost(clusterDir, names[0]!, address);
+  if (backup !== undefined) requireBackup(backup);
+  const machines = names.map((name) => ({ ...requireMachine(clusterDir, name), ...address }));
+  const rollout = await Rollout.plan({ candidate: address && machines[0], overwrite }, context);
+  const empty = machines.filter(({ name }) => !rollout.require(name).facts.hasSeed);
+  if (empty.length > 0) await administer(context, (session) => retire(empty, request, session));
+  const intact = machines.filter((it) => !empty.includes(it) && it.returnsTo === undefined);
+  // The operator has moved the orderer's files to the new host.
+  for (const machine of intact) await withFileLock(clusterDir, () => record(clusterDir, machine));
+  const recorded = names.map((name) => requireMachine(clusterDir, name));
+  const report = await setUpAndJoin(recorded, request, context);
+  return { ...report, intact: intact.map(({ name }) => name) };
+}
+
+function record(clusterDir: ClusterDirectory, machine: Machine): void {
+  const { host } = findMachine(clusterDir, machine.name) ?? machine;
+  moveNatsAddress(clusterDir, host, machine.host);
+  saveMachine(clusterDir, machine);
+}
+
+/** Performs steps 1 to 3. */
+async function retire(machines: readonly Machine[], input: SignerInput, session: Administration) {
+  const { clusterDir, observer } = session;
+  const names = machines.map(({ name }) => name);
+  const running = await discoverOrderers(session, names);
+  const alive = names.find((name) => running.includes(name));
+  if (alive !== undefined) {
+    throw rejected(
+      `${alive} is still running on another machine, so nothing was changed. Shut that machine down first, or check the host.`,
+    );
+  }
+  const states = await readAllChannelStates(session);
+  const [stopped] = names.flatMap((it) => channelsOfOrderer(it, states, clusterDir).unconfirmed);
+  if (stopped !== undefined) {
+    const message = `Nothing was changed, because ${stopped.channel} has no leader. Start its members that are down. If it has permanently lost its majority, run "cairn recover --all" first.`;
+    throw cairnError('NO_LEADER', { channel: stopped.channel, message });
+  }
+  const serving = [
+    ...new Set(names.flatMap((it) => channelsOfOrderer(it, states, clusterDir).serving)),
+  ];
+  const leave = (dryRun: boolean) =>
+    mapConcurrently(serving, CHANNELS_AT_ONCE, (state) => {
+      const stays = (members: readonly Member[]) =>
+        members.filter(({ name }) => !names.includes(name));
+      const edit = () => editMembers(state, names, stays, { ...input, dryRun }, session);
+      return retryOnCode('NO_ANSWER', LOST_SERVER_MS, edit, observer);
+    });
+  await leave(true).catch(adviseOnOtherLosses);
+  await withFileLock(clusterDir, () => {
+    for (const machine of machines) {
+      const current = serving.flatMap(({ channel, config }): Membership[] => {
+        const role = config.removed ? undefined : roleOf(config, machine.name);
+        return role === undefined ? [] : [{ channel, role }];
+      });
+      // The machine may have been lost during a rotation or an earlier replacement.
+      const earlier = [
+        ...(machine.returnsTo ?? []),
+        ...(readRotation(clusterDir, machine.name)?.channels ?? []),
+      ];
+      const roles = new Map([...current, ...earlier].map((each) => [each.channel, each]));
+      record(clusterDir, { ...machine, returnsTo: [...roles.values()] });
+    }
+  });
+  observer.onProgress(`removing the old ${names.join(', ')} from the channels`);
+  await leave(false);
+  await withFileLock(clusterDir, () => {
+    for (const name of names) forgetKeys(clusterDir, name);
+    const cluster = requireClusterFile(clusterDir);
+    writeNatsConfiguration(clusterDir, cluster, prefixInEffect(clusterDir, cluster));
+  });
+}
+
+function adviseOnOtherLosses(error: unknown): never {
+  if (!(error instanceof CairnError) || error.code !== 'QUORUM_AT_RISK') throw error;
+  const message = `${error.message} If other machines are lost too, name them all, as in "cairn orderer replace orderer2,orderer3".`;
+  throw cairnError('QUORUM_AT_RISK', { message }, error);
+}
+
+/** A copy of the signing seed is kept, because a backup may list its key. */
+function forgetKeys(clusterDir: ClusterDirectory, name: string): void {
+  const [seed, login] = [clusterDir.signingSeed(name), clusterDir.loginSeed(name)];
+  if (existsSync(seed)) {
+    const directory = clusterDir.removedOrderer(name);
+    makeDirectory(directory, 0o700);
+    movePath(seed, join(directory, `${signingKeyOf(clusterDir, name)}.${basename(seed)}`));
+  }
+  removeFile(clusterDir.signingKey(name));
+  removeFile(clusterDir.rotation(name));
+  generateSeed(`${login}.next`);
+  movePath(`${login}.next`, login);
+}
+
+/** Performs steps 4 and 5. Other machines restart afterward, when the channels have all their voters. */
+async function setUpAndJoin(
+  machines: readonly Machine[],
+  request: MachineRequest,
+  context: DeployContext,
+): Promise<MachinesReport> {
+  const { clusterDir, observer } = context;
+  const { backup, overwrite } = request;
+  const rollout = await Rollout.plan({ overwrite }, context);
+  const lost = machines.find(({ name }) => rollout.require(name).isLost);
+  if (lost !== undefined)
+    throw rejected(`${labelOf(lost)} has lost its key. Run "cairn orderer replace ${lost.name}".`);
+  await rollout.prepare();
+  for (const machine of machines) {
+    if (backup !== undefined && !rollout.require(machine.name).facts.hasData)
+      await restoreOnMachine(machine, { backup, force: false }, context);
+  }
+  await rollout.start();
+  const orderers = machines.map(({ name, host, returnsTo = [] }): OrdererReport => {
+    rollout.require(name);
+    const channels = returnsTo.filter(({ channel }) => !isRemovedHere(clusterDir, channel));
+    return { name, host, key: signingKeyOf(clusterDir, name)!, channels };
+  });
+  const channels = [
+    ...new Set(orderers.flatMap((it) => it.channels.map(({ channel }) => channel))),
+  ];
+  if (channels.length > 0) {
+    observer.onProgress(`adding ${orderers.map(({ name }) => name).join(', ')} to the channels`);
+    await administer(context, (session) =>
+      mapConcurrently(channels, CHANNELS_AT_ONCE, (it) =>
+        joinChannel(it, orderers, request, session),
+      ),
+    );
+  }
+  await withFileLock(clusterDir, () => {
+    for (const { returnsTo: _, ...machine } of machines) saveMachine(clusterDir, machine);
+  });
+  await rollout.restart();
+  return { orderers, failure: rollout.failure };
+}
+
+async function joinChannel(
+  channel: string,
+  orderers: readonly OrdererReport[],
+  input: SignerInput,
+  session: Administration,
+): Promise<void> {
+  const added = orderers.flatMap(({ name, key, channels }) =>
+    channels
+      .filter((each) => each.channel === channel)
+      .map(({ role }): Member => ({ name: parseOrdererName(name), key, role })),
+  );
+  const names: string[] = added.map(({ name }) => name);
+  const next = (members: readonly Member[]) =>
+    sortedByName([...members.filter(({ name }) => !names.includes(name)), ...added]);
+  const state = await readConfirmedState(channel, session);
+  for (const warning of await editMembers(state, names, next, input, session))
+    session.observer.onWarning(warning);
+}
