@@ -4,6 +4,7 @@ import { signingKeyOf } from '../directory/keys.ts';
 import type { Machine } from '../directory/machines-file.ts';
 import type { RetireRemote } from '../lifecycle/orderers.ts';
 import { configPathOf, dataPathOf, loginPathOf, unitOf } from './layout.ts';
+import { REMOTE_CLI } from './package.ts';
 import type { MachineContext } from './services.ts';
 import { parseReportedKey, reportKeyCommands, seedPathOf } from './signing-seed.ts';
 import { quote, runScript } from './ssh.ts';
@@ -24,12 +25,14 @@ export const retireOn =
     if (key === null || key !== signingKeyOf(clusterDir, name)) return null;
     const why = await whyNeeded(key);
     const [seed, data] = [quote(seedPathOf(name)), quote(dataPathOf(clusterDir, name))];
+    // A rotation destroys the key only if the stopped orderer's own data lists it in no channel.
+    const rotate = `${REMOTE_CLI} orderer rotate-key --config ${quote(configPathOf(name))} >/dev/null 2>&1`;
     const script = `systemctl disable --quiet --now ${quote(unitOf(machine, 'orderer'))}
+if ${why === null ? rotate : 'false'}; then shred -u ${seed}; fi
 mkdir -p ${data}; cd ${data}
 kept=$(mktemp -d "$PWD/removed-XXXXXX")
 find . -mindepth 1 -maxdepth 1 ! -name lost+found ! -name 'removed-*' -exec mv -t "$kept" {} +
-if ${why === null ? '! ls "$kept"/damaged-*.mdb >/dev/null 2>&1' : 'false'}; then shred -u ${seed}
-else mv ${seed} "$kept"; chmod 600 "$kept"/*.nk; echo yes | report key-kept; fi
+if [ -e ${seed} ]; then mv ${seed} "$kept"; echo yes | report key-kept; fi
 rm -f ${quote(loginPathOf(name))} ${quote(configPathOf(name))}; sync
 printf %s "$kept" | report kept
 `;
@@ -37,7 +40,7 @@ printf %s "$kept" | report kept
     const kept = `${host}:${result('kept').replace(/\p{Cc}/gu, '')}`;
     if (result('key-kept') === '') return kept;
     observer.onWarning(
-      `The signing key was kept in ${kept}, because ${why ?? 'a damaged data file may hold a channel that needs it'}. Once "cairn status" lists every channel without problems, destroy it there with "shred -u".`,
+      `The signing key was kept in ${kept}, because ${why ?? "the orderer's data does not show that it has left every channel"}. Once "cairn status" lists every channel without problems, destroy it there with "shred -u".`,
     );
     return kept;
   };
