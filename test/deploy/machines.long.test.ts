@@ -213,7 +213,11 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
 
   test('an orderer regains its data and its vote on a new disk', async () => {
     await deployment.run('ledger3', 'systemctl stop cairn@orderer3; rm -r /var/lib/cairn/orderer3');
-    await during('disk', async () => expectCleanDoctor(await administer('cairn deploy')));
+    await during('disk', async () => {
+      const status = await administer('cairn orderer start orderer3; cairn status');
+      expect(status).toContain('3 of 3 voters up');
+      expectCleanDoctor(await administer('cairn deploy'));
+    });
     await deployment.untilAtFullStrength(3);
   });
 

@@ -1,8 +1,8 @@
 /** Stops and starts one orderer on its machine. */
 import { requireMachine } from '../directory/machines-file.ts';
 import { unitOf } from './layout.ts';
-import { type DeployContext, requireQuorumWithout } from './quorum.ts';
-import { startService, waitForService } from './services.ts';
+import { type DeployContext, requireQuorumWithout, waitForVotes } from './quorum.ts';
+import { startService } from './services.ts';
 import { quote, runScript } from './ssh.ts';
 
 /** Returns false if the orderer was not running. It stays enabled, so a reboot starts it again. */
@@ -24,6 +24,6 @@ export async function stopOnMachine(name: string, force: boolean, context: Deplo
 export async function startOnMachine(name: string, context: DeployContext): Promise<boolean> {
   const machine = requireMachine(context.clusterDir, name);
   const wasRunning = await startService(machine, 'orderer', context);
-  await waitForService(machine, 'orderer', 'ready', context);
+  await waitForVotes(machine, context);
   return wasRunning;
 }

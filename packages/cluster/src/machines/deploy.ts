@@ -15,9 +15,8 @@ import { configPathOf, type Target } from './layout.ts';
 import { requireOfflineDirectory, storeOfflineSeeds } from './offline-seeds.ts';
 import { REMOTE_CLI } from './package.ts';
 import { describePlan } from './plan.ts';
-import type { DeployContext } from './quorum.ts';
+import { type DeployContext, waitForVotes } from './quorum.ts';
 import { Rollout, type RolloutOptions, targetsOf } from './rollout.ts';
-import { waitForService } from './services.ts';
 import { quote, runScript } from './ssh.ts';
 
 export interface DeployOptions extends RolloutOptions {
@@ -65,7 +64,7 @@ export async function deploy(
     (it) => channels.length > 0 || it.starts.includes('orderer'),
   );
   for (const { target } of started.filter((it) => it.target.hasOrderer))
-    await waitForService(target, 'orderer', 'ready', context);
+    await waitForVotes(target, context);
   const offlineSeeds = offlineDir === undefined ? [] : await storeOfflineSeeds(offlineDir, context);
   return { machines, channels, offlineSeeds, failure: null };
 }

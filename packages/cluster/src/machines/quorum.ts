@@ -1,11 +1,17 @@
-/** Checks that every channel keeps ordering while one orderer is stopped. */
+/** Checks that every channel keeps ordering while an orderer is stopped, and that its vote returns. */
 import { type ChannelAnswers, channelStatus } from '@cairn/client/administration';
 import { isNeeded } from '@cairn/client/internal';
-import { formatList, until } from '@cairn/toolkit';
+import { formatList, unavailable, until } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import type { AsAdministrator } from '../connection.ts';
-import { findQuorumRisk, isForeignStatus, surveyAllChannels } from '../lifecycle/survey.ts';
-import type { MachineContext } from './services.ts';
+import type { Machine } from '../directory/machines-file.ts';
+import {
+  catchUpProgress,
+  findQuorumRisk,
+  isForeignStatus,
+  surveyAllChannels,
+} from '../lifecycle/survey.ts';
+import { type MachineContext, waitForService } from './services.ts';
 
 /** The connection is opened for each step, because the NATS servers may start or restart in between. */
 export interface DeployContext extends MachineContext {
@@ -46,4 +52,26 @@ export async function requireQuorumWithout(
     return until(SETTLE_MS, isSafe, { everyMs: 500, signal });
   });
   if (risk !== null) throw cairnError('QUORUM_AT_RISK', { message: `${risk}${alternative}.` });
+}
+
+/** How long an orderer may gain neither a block nor a vote. */
+const CATCH_UP_STALL_MS = 60_000;
+
+/** An empty orderer does not know its channels yet, so its readiness does not show that it votes. */
+export async function waitForVotes(machine: Machine, context: DeployContext): Promise<void> {
+  const { name } = machine;
+  let latest = null as ReturnType<typeof catchUpProgress>;
+  const votes = async () => {
+    await waitForService(machine, 'orderer', 'ready', context);
+    latest = catchUpProgress(await context.asAdministrator(surveyAllChannels), name);
+    return latest === null || latest.lacking.length === 0 || null;
+  };
+  const { signal } = context.observer;
+  const options = { everyMs: 500, signal, progress: () => latest?.held ?? 0 };
+  if (await until(CATCH_UP_STALL_MS, votes, options)) return;
+  const lacking = formatList(latest!.lacking, CHANNELS_NAMED_MAX);
+  throw unavailable(
+    'INCOMPLETE',
+    `${name} is running, but has not caught up (${lacking}). Run "cairn status" for the cause.`,
+  );
 }
