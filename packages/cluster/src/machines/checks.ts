@@ -86,10 +86,10 @@ export function findLocalEdits(target: Target, facts: Facts, files: readonly Man
     if (lost.length === 0) return [];
     // The lines themselves could hold a password.
     const lines = `${lost.length === 1 ? 'line' : 'lines'} ${formatList(lost, LINES_LISTED_MAX)}`;
-    const home = path.endsWith('.service')
+    const destination = path.endsWith('.service')
       ? 'a drop-in ("systemctl edit")'
       : 'the cluster directory';
-    return `${path} on ${label} has settings that would be lost (${lines}). Move them to ${home}, or add --overwrite.`;
+    return `${path} on ${label} has settings that would be lost (${lines}). Move them to ${destination}, or add --overwrite.`;
   });
   const server = `${label} runs a NATS server that Cairn did not set up. If nothing uses that server, add --overwrite to replace it.`;
   return target.runsNats && facts.hasOtherNats ? [...edits, server] : edits;

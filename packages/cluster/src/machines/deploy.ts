@@ -58,7 +58,7 @@ export async function deploy(
   await rollout.start();
   await rollout.restart();
   if (rollout.failure !== null) return { ...report, failure: rollout.failure };
-  const channels = defined.length === 0 ? [] : await createChannels(context);
+  const channels = defined.length === 0 ? [] : await createChannels(defined, context);
   // The checks that follow would otherwise report an election or a catch-up as a problem.
   const started = rollout.plans.filter(
     (it) => channels.length > 0 || it.starts.includes('orderer'),
@@ -93,15 +93,15 @@ function describeLooseEnds(clusterDir: ClusterDirectory): string[] {
 }
 
 /** Creates the defined channels that no orderer serves. A removed channel is never brought back. */
-function createChannels({
-  clusterDir,
-  observer,
-  asAdministrator,
-}: DeployContext): Promise<string[]> {
+function createChannels(
+  defined: readonly string[],
+  { clusterDir, observer, asAdministrator }: DeployContext,
+): Promise<string[]> {
   return asAdministrator(async (connection) => {
     const orderers = requireClusterFile(clusterDir).orderers.map(({ name }) => name);
     const running = await discoverChannels(connection, orderers);
-    const missing = definedChannels(clusterDir).filter((channel) => !running.includes(channel));
+    const missing = defined.filter((channel) => !running.includes(channel));
+    if (missing.length === 0) return [];
     const plans = await planChannels({ file: clusterDir.channelsDirectory }, connection, observer);
     const wanted = plans.filter(({ channel }) => missing.includes(channel));
     const options = { skipRemoved: true };
