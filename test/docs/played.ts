@@ -12,7 +12,7 @@ cairn submit -c mychannel 'hello'
 cairn submit -c mychannel --id payment-17 'pay 5 to alice'
 + printf 'pay 5 to alice' > payment.json
 cairn submit -c mychannel --id payment-17 - < payment.json
-curl --data '{"transactions":[{"id":"gift-1","text":"give 5"},{"key":"gifts","after":0,"text":"5"}]}' http://127.0.0.1:8080/v1/channels/mychannel/atomic-batches
+curl --data-binary '{"transactions":[{"id":"gift-1","text":"give 5"},{"key":"gifts","after":0,"text":"5"}]}' http://127.0.0.1:8080/v1/channels/mychannel/atomic-batches
 + printf '{"transactions":[{"id":"gift-2","text":"give 5"},{"key":"gifts","after":1,"text":"10"}]}' > transfer.json
 cairn submit -c mychannel --atomic transfer.json
 printf 'pay 1 to bob\\npay 2 to bob\\n' > payments.txt
@@ -30,7 +30,7 @@ cairn fetch 42 -c mychannel --json
 cairn fetch payment-17 -c mychannel
 cairn fetch config -c mychannel --out config.block
 cairn submit -c mychannel --key account-7 --after 0 '{"eventId":"deposit-1","amount":100}'
-curl --data '{"eventId":"payment-17","amount":-30}' 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?after=1'
+curl --data-binary '{"eventId":"payment-17","amount":-30}' 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?after=1'
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?after=0'
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/keys/account-7?newest'
 cairn history account-7 -c mychannel
@@ -51,8 +51,8 @@ cairn follow -c mychannel --from newest --count 1
 cairn verify -c mychannel
 + cairn submit -c mychannel 'a receipt' --json > receipt.json
 cairn verify --receipt receipt.json
-curl -d 'hello' -H 'Idempotency-Key: payment-20' http://127.0.0.1:8081/v1/channels/mychannel/transactions
-curl --data 'pay 5 to alice' -H 'Idempotency-Key: payment-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
+curl --data-binary 'hello' -H 'Idempotency-Key: payment-20' http://127.0.0.1:8081/v1/channels/mychannel/transactions
+curl --data-binary 'pay 5 to alice' -H 'Idempotency-Key: payment-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
 curl http://127.0.0.1:8080/v1/channels/mychannel/blocks/newest
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/transactions/payment-17?payload'
 curl 'http://127.0.0.1:8080/v1/channels/mychannel/blocks?since=2026-12-22T00:00:00Z&until=2026-12-23T00:00:00Z'

@@ -119,7 +119,7 @@ These commands submit a transaction, fetch the latest block, and stream events. 
 but the orderers of a local cluster listen on 8081 and above:
 
 \`\`\`sh
-curl --data 'pay 5 to alice' -H 'Idempotency-Key: payment-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
+curl --data-binary 'pay 5 to alice' -H 'Idempotency-Key: payment-17' http://127.0.0.1:8080/v1/channels/mychannel/transactions
 curl http://127.0.0.1:8080/v1/channels/mychannel/blocks/newest
 curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 \`\`\`
@@ -152,7 +152,7 @@ newest version \`after\` which to append. The response has \`receipts\`, or a si
 [library's rules and errors](library.md#channelclientsubmitatomic) apply, and unknown parameters and fields are rejected.
 
 \`\`\`sh
-curl --data '{"transactions":[{"id":"gift-1","text":"give 5"},{"key":"gifts","after":0,"text":"5"}]}' http://127.0.0.1:8080/v1/channels/mychannel/atomic-batches
+curl --data-binary '{"transactions":[{"id":"gift-1","text":"give 5"},{"key":"gifts","after":0,"text":"5"}]}' http://127.0.0.1:8080/v1/channels/mychannel/atomic-batches
 \`\`\`
 
 To [sign an atomic batch](../guides/writers.md#sign-an-atomic-batch), give each transaction an \`author\` (a public key) and a

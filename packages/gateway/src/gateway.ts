@@ -407,6 +407,6 @@ function routeRequest(
 
 function frontPage(name: string, version: string, isSecure: boolean): string {
   const lines = routes.map(({ method, path, summary }) => `${method.padEnd(5)}${path}  ${summary}`);
-  const example = `curl --data 'hello' ${isSecure ? 'https' : 'http'}://HOST/v1/channels/CHANNEL/transactions`;
+  const example = `curl --data-binary 'hello' ${isSecure ? 'https' : 'http'}://HOST/v1/channels/CHANNEL/transactions`;
   return [`Cairn ${version}, ${name}`, '', ...lines, '', example, ''].join('\n');
 }
