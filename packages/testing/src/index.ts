@@ -7,8 +7,8 @@
 import { type ChannelClient, type Client, createClient } from '@cairn/client';
 import { rejectConditions } from '@cairn/client/internal';
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
-import { createMemoryBroker } from './memory/broker.ts';
 import { startMemoryOrderer } from './memory-orderer.ts';
+import { Outages } from './outages.ts';
 import { UnknownOutcomes } from './unknown-outcomes.ts';
 
 /** The options of `startTestLedger`. */
@@ -37,6 +37,24 @@ export interface TestLedger {
    * concurrent submissions. The fault stops a `submitMany` call with `ordered: true`.
    */
   injectUnknownOutcome(options: { readonly committed: boolean }): void;
+  /**
+   * Cuts off all clients, including later ones, until `endOutage`. As in production, a call keeps
+   * retrying until its timeout, so pass a short `timeoutMs`. Its error then has `cause` as its code
+   * or as the code of its cause. Calls with `untilCommitted` and streams wait for the outage to end.
+   *
+   * `DISCONNECTED`, the default, simulates a NATS server that is down. `NO_ANSWER` simulates
+   * orderers that hang, and `NOT_AUTHENTICATED` a revoked login. A second call changes the cause.
+   *
+   * @example
+   * ledger.startOutage();
+   * await assert.rejects(ledger.channel.height({ timeoutMs: 50 }), { code: 'DISCONNECTED' });
+   * ledger.endOutage();
+   */
+  startOutage(options?: {
+    readonly cause?: 'DISCONNECTED' | 'NO_ANSWER' | 'NOT_AUTHENTICATED' | undefined;
+  }): void;
+  /** Ends the outage, if there is one. Waiting calls and streams resume, and no block is lost. */
+  endOutage(): void;
   /** Closes all clients, stops the orderers and discards the blocks. */
   close(): Promise<void>;
 }
@@ -65,8 +83,8 @@ export async function startTestLedger(options: TestLedgerOptions = {}): Promise<
   if (!Array.isArray(channels) || channels.length === 0) {
     throw new TypeError('The option channels must be an array of one or more channel names.');
   }
-  const broker = createMemoryBroker();
-  const orderer = await startMemoryOrderer(broker, [...new Set(channels)]);
+  const outages = new Outages();
+  const orderer = await startMemoryOrderer(outages.broker, [...new Set(channels)]);
   const faults = new UnknownOutcomes();
   const administrator = nodeCrypto.createSigner(realRandom.bytes(32));
   const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto, administrator };
@@ -74,7 +92,7 @@ export async function startTestLedger(options: TestLedgerOptions = {}): Promise<
   let isClosed = false;
   const connect = (): Client => {
     if (isClosed) throw new Error('The test ledger is closed. Start a new ledger for each test.');
-    const bus = broker.connect({ name: `client${clients.length + 1}` });
+    const bus = outages.connect();
     faults.intercept(bus);
     const client = createClient(bus, ports);
     // Only the application knows the names of its orderers, so they start when it lists them.
@@ -97,6 +115,13 @@ export async function startTestLedger(options: TestLedgerOptions = {}): Promise<
       rejectConditions('injectUnknownOutcome', fault, ['committed']);
       faults.add(fault?.committed);
     },
+    startOutage(outage = {}) {
+      if (typeof outage !== 'object' || Object.keys(outage).some((name) => name !== 'cause')) {
+        throw new TypeError("startOutage has only the option cause, as in { cause: 'NO_ANSWER' }.");
+      }
+      outages.start(outage.cause);
+    },
+    endOutage: () => outages.end(),
     async close() {
       isClosed = true;
       await Promise.all(clients.map((each) => each.close()));

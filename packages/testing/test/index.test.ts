@@ -100,6 +100,45 @@ test.each([undefined, { members: 'east' }, { members: [null, 'Not Valid'] }])(
   },
 );
 
+test.each([undefined, 'NO_ANSWER'] as const)(
+  'an outage with the cause %s fails the calls of all clients until it ends',
+  async (cause) => {
+    const { channel } = ledger;
+    const code = cause ?? 'DISCONNECTED';
+    const brief = { timeoutMs: 20 };
+    await channel.submit('before', { id: 'a' });
+    ledger.startOutage({ cause });
+    await expect(channel.submit('fails', { id: 'c', ...brief })).rejects.toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      cause: { code },
+    });
+    const later = ledger.connect().channel('payments');
+    await expect(later.lookup('a', brief)).rejects.toMatchObject({ code, retryable: true });
+    ledger.endOutage();
+    expect(await later.lookup('a')).not.toBeNull();
+    expect(await later.lookup('c')).toBeNull();
+  },
+);
+
+test('a stream reports a revoked login, and resumes after the outage', async () => {
+  const reasons: unknown[] = [];
+  const blocks = ledger.channel.follow({
+    from: 'oldest',
+    onConnectionChange: (_, reason) => {
+      reasons.push(reason?.code);
+      if (reason?.code === 'NOT_AUTHENTICATED') ledger.endOutage();
+    },
+  });
+  await blocks.next();
+  await ledger.channel.submit('before');
+  await blocks.next();
+  ledger.startOutage({ cause: 'NOT_AUTHENTICATED' });
+  const [next] = await Promise.all([blocks.next(), ledger.channel.submit('after')]);
+  expect(next.value?.transactions.map(textOf)).toEqual(['after']);
+  expect(reasons.slice(-2)).toEqual(['NOT_AUTHENTICATED', undefined]);
+  await blocks.return?.();
+});
+
 test('closing the ledger closes all of its clients', async () => {
   const other = ledger.connect();
   await ledger.close();
@@ -112,6 +151,10 @@ test('invalid options are rejected', async () => {
   await expect(startTestLedger({ channels: [] })).rejects.toThrow('one or more channel names');
   await expect(startTestLedger({ channels: ['Not Valid'] })).rejects.toThrow(/channel/);
   expect(() => ledger.injectUnknownOutcome({} as never)).toThrow('committed: true');
+  expect(() => ledger.startOutage({ cause: 'FROZEN' } as never)).toThrow('the cause "FROZEN"');
+  for (const options of ['NO_ANSWER', { code: 'NO_ANSWER' }]) {
+    expect(() => ledger.startOutage(options as never)).toThrow('only the option cause');
+  }
 });
 
 test('blocks get the time of a fake Date', async () => {

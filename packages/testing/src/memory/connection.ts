@@ -44,7 +44,8 @@ export interface MemoryConnectOptions {
 
 /** A bus that a test can disconnect and reconnect. */
 export interface MemoryBus extends Bus {
-  disconnect(): void;
+  /** With `isLoginRejected`, the bus reports that the server rejects its attempts to reconnect. */
+  disconnect(options?: { readonly isLoginRejected?: boolean }): void;
   reconnect(): void;
 }
 
@@ -83,6 +84,7 @@ export class MemoryConnection implements MemoryBus, BusCore {
   readonly name: string;
   /** Identifies the current connection. Messages in transit to an earlier connection are lost. */
   epoch = 0;
+  isLoginRejected = false;
   readonly gate: ArrivalGate;
   private readonly options: MemoryConnectOptions;
   private readonly router: Router;
@@ -106,6 +108,10 @@ export class MemoryConnection implements MemoryBus, BusCore {
 
   get connected(): boolean {
     return this.state === 'connected';
+  }
+
+  get problem(): string | null {
+    return this.isLoginRejected ? 'The server rejects this login.' : null;
   }
 
   get payloadBytesMax(): number {
@@ -194,7 +200,8 @@ export class MemoryConnection implements MemoryBus, BusCore {
     this.registrations.clear();
   }
 
-  disconnect(): void {
+  disconnect({ isLoginRejected = false } = {}): void {
+    this.isLoginRejected = isLoginRejected;
     if (this.state !== 'connected') return;
     this.state = 'disconnected';
     this.epoch += 1;
@@ -207,6 +214,7 @@ export class MemoryConnection implements MemoryBus, BusCore {
   reconnect(): void {
     if (this.state !== 'disconnected') return;
     this.state = 'connected';
+    this.isLoginRejected = false;
     for (const [interest, registration] of this.registrations) {
       registration.remove = this.router.register(registration.subject, interest);
     }
