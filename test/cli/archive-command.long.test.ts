@@ -605,6 +605,86 @@ test('follow prints one period of an archive or a channel, and reports a trail t
   expect((await follow('--complete', '--until', '2999-01-01')).exitCode).toBe(5);
 });
 
+function appendEvents(...ids: string[]): void {
+  channel.append(
+    ...ids.map((id) => encodeBodyTransaction({ id: parseTxId(id), payload: utf8('{}') })),
+  );
+}
+
+const idsIn = (csv: string) =>
+  linesOf(csv)
+    .slice(1)
+    .map((row) => row.split('"')[3]);
+
+test('consecutive quarters between closing events contain every event exactly once', async () => {
+  appendEvents('q0-last', 'close-q0', 'q1-a');
+  // Block 281 is the first after midnight. Both closing events share a block with both quarters.
+  appendEvents('q1-delayed');
+  appendEvents('q1-delayed-more', 'close-q1', 'q2-a');
+  appendEvents('q2-delayed', 'close-q2', 'q3-a');
+  await archive();
+  const exportIds = async (...period: string[]) => {
+    const { exitCode, stdout, stderr } = await follow('--csv', ...proofOptions(), ...period);
+    expect([exitCode, stderr]).toEqual([0, expect.not.stringContaining('omits')]);
+    return idsIn(stdout);
+  };
+  const first = await exportIds('--since', 'id:close-q0', '--until', 'id:close-q1');
+  const second = await exportIds('--since', 'id:close-q1', '--until', 'id:close-q2');
+  expect(first).toEqual(['close-q0', 'q1-a', 'q1-delayed', 'q1-delayed-more']);
+  expect(second).toEqual(['close-q1', 'q2-a', 'q2-delayed']);
+  const before = await exportIds('--until', 'id:close-q0');
+  const after = await exportIds('--since', 'id:close-q2');
+  expect([...before, ...first, ...second, ...after]).toEqual(await exportIds());
+  const text = await follow('--since', 'id:q2-delayed', '--until', 'id:close-q2');
+  expect(text.stdout.match(/^\S+/gm)).toEqual(['q2-delayed']);
+});
+
+test('follow fails for a closing event that is missing, invalid or out of order', async () => {
+  await archive();
+  for (const [words, exitCode, message] of [
+    ['--since id:typo --until id:tx-5-a', 5, 'no transaction typo, which --since'],
+    ['--since id:tx-5-a --until id:typo', 5, 'no transaction typo, which --until'],
+    ['--since id:tx-5-b --until id:tx-5-a', 2, 'must not be earlier'],
+    ['--since id:tx-6-a --until id:tx-5-b', 2, 'must not be earlier'],
+    ['--until id:', 2, 'valid transaction id'],
+  ] as const) {
+    const result = await follow('--csv', ...words.split(' '));
+    expect(result, words).toMatchObject({ exitCode, stderr: expect.stringContaining(message) });
+    expect(result.stderr).not.toMatch(/Exported|✓/);
+  }
+  expect((await onChannel('follow', '--until', 'id:tx-5-a')).stderr).toContain(
+    'requires --archive',
+  );
+});
+
+test('follow reports the transactions that a time range omits from a complete trail', async () => {
+  const proof = proofOptions();
+  channel.grow(2);
+  await archive();
+  const period = ['--csv', '--since', timeOf(3), '--until', timeOf(277)];
+  const proved = (await follow(...period, ...proof)).stderr;
+  expect(proved).toMatch(/omits 4 transactions ordered before tx-279-., but dated before --since/);
+  expect(proved).toMatch(/omits 4 transactions .* at or after --until.* --until id:tx-279-a,/);
+  expect((await follow(...period, '--complete')).stderr).toContain(
+    'omits 10 transactions dated at or after --until',
+  );
+  expect((await follow(...period, ...proof, '--key-prefix', 'a')).stderr).not.toContain('omits');
+});
+
+test('the advice to continue an incomplete range can be followed as printed', async () => {
+  const exportFrom = (start: string) =>
+    onChannel('follow', '--csv', '--until', '2999-01-01', ...start.split(' '));
+  const adviceIn = ({ stderr }: { stderr: string }) =>
+    /continue with (--\w+ \S+\w)/.exec(stderr)![1]!;
+  const advice = adviceIn(await exportFrom('--from 278'));
+  expect(adviceIn(await exportFrom(advice))).toBe(advice);
+  appendEvents('next');
+  expect(idsIn((await exportFrom(advice)).stdout)).toEqual(['next']);
+  expect(adviceIn(await exportFrom('--since 2998-01-01T00:00Z'))).toBe(
+    '--since 2998-01-01T00:00:00.000Z',
+  );
+});
+
 test.skipIf(!hasProgram('ssconvert'))(
   'a spreadsheet shows one row per event, and no formula',
   async () => {

@@ -102,6 +102,8 @@ cairn orderer restore PATH --to /var/lib/cairn/orderer5
 cairn orderer restore /backup/orderer5 --to /var/lib/cairn/orderer5
 + cairn orderer start orderer5
 ~ cairn archive -c mychannel --to /archive
++ cairn submit -c mychannel --id close-q2 close
++ cairn submit -c mychannel --id close-q3 close
 cairn archive -c mychannel --to /archive --once
 cairn archive -c mychannel --to /mnt/backups/archive --once
 cairn archive -c mychannel --to /archive --once --check
@@ -113,7 +115,8 @@ cairn follow --archive /archive --genesis mychannel.genesis --transactions
 cairn archive -c mychannel --to mychannel-trail --once
 cairn verify --archive mychannel-trail --genesis mychannel.genesis --complete
 cairn follow --archive mychannel-trail --genesis mychannel.genesis --complete --transactions
-cairn follow --archive mychannel-trail --genesis mychannel.genesis --complete --since 2026-07-01 --until 2026-10-01 --csv > q3.csv
+cairn follow --archive mychannel-trail --genesis mychannel.genesis --complete --since id:close-q2 --until id:close-q3 --csv > q3.csv
+cairn follow --archive /archive --genesis mychannel.genesis --since id:close-q2 --until id:close-q3 --csv
 cairn orderer backup orderer1
 cairn orderer stop orderer1
 + cp -r .cairn/data/orderer1/backups/* of-orderer1

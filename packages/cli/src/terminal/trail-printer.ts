@@ -16,17 +16,16 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
 import { CSV_HEADER, formatCsvRow } from './csv.ts';
+import { type Bound, type Bounds, idOf, Period, type Span } from './period.ts';
 import { blockLine, transactionLine } from './present.ts';
 import { paint, type Terminal, warningLine } from './terminal.ts';
 
-export interface TrailOptions {
+export interface TrailOptions extends Bounds {
   readonly json: boolean;
   readonly csv: boolean;
   readonly transactions: boolean;
   readonly keyPrefix?: string | undefined;
   readonly kind?: VerifiedBlock['kind'] | undefined;
-  readonly since?: Date | undefined;
-  readonly until?: Date | undefined;
 }
 
 /** Without this mark, Excel reads a CSV file in a legacy encoding. */
@@ -36,8 +35,7 @@ export class TrailPrinter {
   readonly printsTransactions: boolean;
   /** The number of blocks that were printed, or of which a transaction was printed. */
   printed = 0;
-  /** True once a block at or after `until` has shown that the period cannot grow. */
-  isPeriodClosed = false;
+  readonly period: Period;
   readonly #terminal: Terminal;
   readonly #options: TrailOptions;
   #hasHeader = false;
@@ -46,24 +44,35 @@ export class TrailPrinter {
   constructor(terminal: Terminal, options: TrailOptions) {
     this.#terminal = terminal;
     this.#options = options;
+    this.period = new Period(options);
+    const { transactions, csv, keyPrefix, since, until } = options;
+    // An id can divide a block.
     this.printsTransactions =
-      options.transactions || options.csv || options.keyPrefix !== undefined;
+      transactions || csv || (keyPrefix ?? idOf(since) ?? idOf(until)) !== undefined;
   }
 
-  /** Takes every block in order, including the blocks that the options exclude. */
-  printBlock(block: VerifiedBlock): void {
-    const { json, kind = block.kind, since, until } = this.#options;
+  /**
+   * Takes every block in order, including the blocks that the options exclude. Returns the part of the
+   * block that is in the period.
+   */
+  printBlock(block: VerifiedBlock): Span {
     const recovery = block.kind === 'config' ? recoveryIn(block.bytes) : null;
     this.#warn(recovery);
-    if (this.isPeriodClosed || (since !== undefined && block.timestampMs < since.getTime())) return;
-    this.isPeriodClosed = until !== undefined && block.timestampMs >= until.getTime();
+    const wasClosed = this.period.isClosed;
+    const span = this.period.advance(block);
+    if (this.period.hasStarted && !wasClosed) this.#printSpan(block, span, recovery);
+    return span;
+  }
+
+  #printSpan(block: VerifiedBlock, span: Span, recovery: Recovery | null): void {
+    const { json, kind = block.kind } = this.#options;
     if (this.printsTransactions) {
       const { number, hash, channelId } = block;
-      const transactions = this.isPeriodClosed ? [] : selectTransactions(block, this.#options);
+      const transactions = selectTransactions(block, span, this.#options);
       // A recovery that closes the period is included, because it may have lost the period's end.
       if (transactions.length === 0 && recovery === null) return;
       this.#printTransactions({ position: { number, hash, channelId }, transactions }, recovery);
-    } else if (!this.isPeriodClosed && kind === block.kind) {
+    } else if (!this.period.isClosed && kind === block.kind) {
       this.printed++;
       if (!json) this.#terminal.print(blockLine(block));
       else this.#terminal.print(JSON.stringify(recovery ? { ...block.toJSON(), recovery } : block));
@@ -88,9 +97,13 @@ export class TrailPrinter {
     if (!csv) return;
     this.#printRows([]);
     const bounds: string[] = [];
-    if (since !== undefined) bounds.push(`at or after ${since.toISOString()}`);
-    if (until !== undefined) bounds.push(`before ${until.toISOString()}`);
-    const period = bounds.length === 0 ? '' : ` dated ${bounds.join(' and ')}`;
+    if (since !== undefined)
+      bounds.push(describeBound(since, 'dated at or after', 'starting with'));
+    if (until !== undefined) {
+      const dated = since instanceof Date ? 'before' : 'dated before';
+      bounds.push(describeBound(until, dated, 'ending before'));
+    }
+    const period = bounds.length === 0 ? '' : ` ${bounds.join(' and ')}`;
     this.#terminal.note(`Exported ${formatCount(this.#rowCount, 'transaction')}${period}.`);
   }
 
@@ -129,8 +142,15 @@ export class TrailPrinter {
   }
 }
 
+const describeBound = (bound: Bound, beforeTime: string, beforeId: string): string =>
+  bound instanceof Date ? `${beforeTime} ${bound.toISOString()}` : `${beforeId} ${bound.id}`;
+
+export const matchesKeyPrefix = (id: string, keyPrefix: string | undefined): boolean =>
+  keyPrefix === undefined || parseVersionId(id)?.key.startsWith(keyPrefix) === true;
+
 function selectTransactions(
   block: VerifiedBlock,
+  { start, end }: Span,
   { keyPrefix, json, csv }: TrailOptions,
 ): StreamedTransaction[] {
   if (block.kind !== 'data') return [];
@@ -138,8 +158,8 @@ function selectTransactions(
   const channelId = asHash(fromHex(block.channelId));
   const selected: StreamedTransaction[] = [];
   for (const [index, each] of block.transactions.entries()) {
+    if (index < start || index >= end || !matchesKeyPrefix(each.id, keyPrefix)) continue;
     const keyed = parseVersionId(each.id);
-    if (keyPrefix !== undefined && !keyed?.key.startsWith(keyPrefix)) continue;
     const position = { block: number, index, blockHash, timestamp, timestampMs, certified };
     // Checking a signature is slow, and the text format does not show the author.
     const showsAuthor = each.author !== undefined && (json || csv);

@@ -16,9 +16,9 @@ export interface ArchiveInput extends ProofInput {
   readonly proof?: string | undefined;
 }
 
-interface OpenArchive extends AuditOptions {
+export interface OpenArchive extends AuditOptions {
   /** The transaction that `--proof` requires. */
-  readonly proof: { readonly id: string; readonly block: number } | null;
+  readonly proof: { readonly id: string; readonly block: number; readonly index: number } | null;
 }
 
 /** `address` is a directory or a URL. */

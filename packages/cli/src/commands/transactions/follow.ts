@@ -1,6 +1,7 @@
 /** `cairn follow` prints verified blocks or their transactions, in order and exactly once. */
 
-import { KEY_PATTERN } from '@cairn/client';
+import { KEY_PATTERN, type VerifiedBlock } from '@cairn/client';
+import { checkTxId, LedgerError } from '@cairn/ledger';
 import { type Cancellable, type Clock, exitCodes, realClock } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import type { Bus } from '@cairn/transport';
@@ -19,6 +20,7 @@ import {
   wholeNumber,
 } from '../../framework/options.ts';
 import { timeSchema } from '../../since.ts';
+import { type Bound, ID_PREFIX, idOf, timeOf } from '../../terminal/period.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
 import { TrailPrinter } from '../../terminal/trail-printer.ts';
 import { followArchive } from '../../verify/follow-archive.ts';
@@ -34,8 +36,28 @@ const afterSchema = z
     return { number: Number(number), hash };
   });
 
-const INCOMPLETE_NOTE =
-  'This range is incomplete: no block is at or after --until yet, so blocks can still be added to it. To miss none, continue with --after and the last block that you have read.';
+const idSchema = z
+  .string()
+  .transform((text) => ({ id: text.slice(ID_PREFIX.length) }))
+  .refine(
+    ({ id }) => !(checkTxId(id) instanceof LedgerError),
+    `must have a valid transaction id after "${ID_PREFIX}", as in ${ID_PREFIX}close-2026-q3`,
+  );
+
+const boundSchema = z.string().transform((text, context): Bound => {
+  const parsed = (text.startsWith(ID_PREFIX) ? idSchema : timeSchema).safeParse(text);
+  if (parsed.success) return parsed.data;
+  for (const { message } of parsed.error.issues) context.addIssue({ code: 'custom', message });
+  return z.NEVER;
+});
+
+/** Includes the position, because the text and CSV formats have no block hashes. */
+function describeOpenRange(last: z.infer<typeof afterSchema> | undefined, since?: Date): string {
+  let start = 'the same --from';
+  if (last !== undefined) start = `--after ${last.number}:${last.hash} as the only start`;
+  else if (since !== undefined) start = `--since ${since.toISOString()}`;
+  return `This range is incomplete: no block is at or after --until yet, so blocks can still be added to it. To miss none, continue with ${start}.`;
+}
 
 /** Shorter outages, such as a NATS server restart, are not reported. */
 const DISCONNECT_NOTICE_MS = 2_000;
@@ -108,6 +130,8 @@ export const followCommand = defineCommand({
       'verify and print all transactions of an archive, without the cluster',
     'cairn follow -c mychannel --since 2026-12-22 --until 2026-12-23 --csv':
       'the transactions of one day, for a spreadsheet',
+    'cairn follow --archive /archive --genesis mychannel.genesis --since id:close-q2 --until id:close-q3 --csv':
+      'from one closing event to the next, including delayed events',
   },
   handlesInterrupt: true,
   schema: z.object({
@@ -123,13 +147,13 @@ export const followCommand = defineCommand({
       { valueName: 'POSITION' },
     ),
     since: option(
-      timeSchema.optional(),
-      'Start at this age or time, such as 30m, 2d or 2026-12-24T18:00',
+      boundSchema.optional(),
+      'Start at this age or time, such as 30m, 2d or 2026-12-24T18:00. With --archive, id:ID starts at that transaction',
       { valueName: 'TIME' },
     ),
     until: option(
-      timeSchema.optional(),
-      'Exit at this age or time (exclusive), or at the latest block. Starts at the oldest block by default',
+      boundSchema.optional(),
+      'Exit at this age or time (exclusive), or at the latest block. Starts at the oldest block by default. With --archive, id:ID exits before that transaction',
       { valueName: 'TIME' },
     ),
     kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),
@@ -173,13 +197,20 @@ export const followCommand = defineCommand({
     '': ['kind', ...LIVE_OPTIONS],
   },
   run: async (input, session) => {
-    const { archive, channel: name, json, since, until } = input;
+    const { archive, channel: name, json } = input;
+    const [since, until] = [timeOf(input.since), timeOf(input.until)];
     if (input.csv && json) throw usageError('Specify only one of --csv and --json.');
     if (since !== undefined && until !== undefined && until < since) {
       throw usageError('--until must not be earlier than --since.');
     }
     if (archive !== undefined) return await followArchive(archive, input, session);
     if (name === undefined) throw usageError('--channel is missing. See "cairn follow --help".');
+    const id = idOf(input.since) ?? idOf(input.until);
+    if (id !== undefined) {
+      throw usageError(
+        `${ID_PREFIX}${id} requires --archive. Write an archive with "cairn archive -c ${name} --to DIRECTORY --once".`,
+      );
+    }
     return await withConnection(input, session, async ({ client, bus }) => {
       const { signal, terminal } = session;
       const { after, keyPrefix, count } = input;
@@ -213,17 +244,21 @@ export const followCommand = defineCommand({
         }
         // The printer applies --kind and --until, because a block that they exclude can be a recovery.
         const blocks = until === undefined ? channel.follow(live) : channel.blocks(range);
+        let last: VerifiedBlock | undefined;
         for await (const block of blocks) {
+          last = block;
           printer.printBlock(block);
           if (printer.printed === count) return {};
-          if (printer.isPeriodClosed) break;
+          if (printer.period.isClosed) break;
           await terminal.drain(signal);
         }
         printer.end();
         if (printer.printed === 0 && input.from === 'newest') {
           terminal.note('There are no blocks in this range, which starts at the newest block.');
         }
-        if (until !== undefined && !printer.isPeriodClosed) terminal.note(INCOMPLETE_NOTE);
+        if (until !== undefined && !printer.period.isClosed) {
+          terminal.note(describeOpenRange(last ?? after, since));
+        }
         return {};
       } catch (error) {
         if (signal.aborted) return { exitCode: exitCodes.interrupted };
