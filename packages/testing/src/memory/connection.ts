@@ -84,6 +84,7 @@ export class MemoryConnection implements MemoryBus, BusCore {
   readonly name: string;
   /** Identifies the current connection. Messages in transit to an earlier connection are lost. */
   epoch = 0;
+  problem: string | null = null;
   isLoginRejected = false;
   readonly gate: ArrivalGate;
   private readonly options: MemoryConnectOptions;
@@ -108,10 +109,6 @@ export class MemoryConnection implements MemoryBus, BusCore {
 
   get connected(): boolean {
     return this.state === 'connected';
-  }
-
-  get problem(): string | null {
-    return this.isLoginRejected ? 'The server rejects this login.' : null;
   }
 
   get payloadBytesMax(): number {
@@ -201,7 +198,7 @@ export class MemoryConnection implements MemoryBus, BusCore {
   }
 
   disconnect({ isLoginRejected = false } = {}): void {
-    this.isLoginRejected = isLoginRejected;
+    this.setLoginRejected(isLoginRejected);
     if (this.state !== 'connected') return;
     this.state = 'disconnected';
     this.epoch += 1;
@@ -214,11 +211,17 @@ export class MemoryConnection implements MemoryBus, BusCore {
   reconnect(): void {
     if (this.state !== 'disconnected') return;
     this.state = 'connected';
-    this.isLoginRejected = false;
+    this.setLoginRejected(false);
     for (const [interest, registration] of this.registrations) {
       registration.remove = this.router.register(registration.subject, interest);
     }
     this.announce();
+  }
+
+  private setLoginRejected(isRejected: boolean): void {
+    if (isRejected === this.isLoginRejected) return;
+    this.isLoginRejected = isRejected;
+    this.problem = isRejected ? 'The server rejects this login.' : null;
   }
 
   private announce(): void {
