@@ -705,8 +705,8 @@ test.skipIf(!hasProgram('ssconvert'))(
     writeFileSync(csv, (await follow('--csv', '--since', timeOf(280))).stdout, 'latin1');
     const options = ['-O', 'separator=| quoting-mode=never eol=unix charset=UTF-8'];
     expect(spawnSync('ssconvert', ['--recalc', ...options, csv, shown]).status).toBe(0);
-    const rows = [...events, ['binary', '(hex) ff00']].map(
-      ([id, text], index) => `|280|${index}|${id}|||${text}\n`,
+    const rows = [...events, ['binary', '(hex) ff00']].map(([id, text], index) =>
+      `|280|${index}|${id}|||${text}\n`.replaceAll(/[;\n](?==)/g, "$&'"),
     );
     expect(readFileSync(shown, 'utf8').split(/^2026[^|]+/m)).toEqual([
       'time|block|index|id|key|author|payload\n',

@@ -15,12 +15,12 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
-import { CSV_HEADER, formatCsvRow } from './csv.ts';
+import { type CsvOptions, formatCsvHeader, formatCsvRow } from './csv.ts';
 import { type Bound, type Bounds, idOf, Period, type Span } from './period.ts';
 import { blockLine, transactionLine } from './present.ts';
 import { paint, type Terminal, warningLine } from './terminal.ts';
 
-export interface TrailOptions extends Bounds {
+export interface TrailOptions extends Bounds, CsvOptions {
   readonly json: boolean;
   readonly csv: boolean;
   readonly transactions: boolean;
@@ -118,7 +118,7 @@ export class TrailPrinter {
     const terminal = this.#terminal;
     if (transactions.length > 0) this.printed++;
     if (this.#options.csv) {
-      this.#printRows(transactions.map(formatCsvRow));
+      this.#printRows(transactions.map((each) => formatCsvRow(each, this.#options)));
     } else if (this.#options.json) {
       const group = { position, transactions: transactions.map(jsonOfStreamed) };
       terminal.print(JSON.stringify(recovery ? { ...group, recovery } : group));
@@ -133,7 +133,9 @@ export class TrailPrinter {
     const terminal = this.#terminal;
     this.#rowCount += rows.length;
     if (!this.#hasHeader)
-      rows.unshift(`${terminal.liveOutput ? '' : BYTE_ORDER_MARK}${CSV_HEADER}`);
+      rows.unshift(
+        `${terminal.liveOutput ? '' : BYTE_ORDER_MARK}${formatCsvHeader(this.#options)}`,
+      );
     this.#hasHeader = true;
     if (rows.length === 0) return;
     // `print` escapes carriage returns, which a file must keep.

@@ -290,6 +290,8 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'follow --archive --complete': [true, /complete up to block/],
   'follow --archive --proof': ['{proof}', /contains payment-1/],
   'follow --csv': [true, raw('time,block,index')],
+  'follow --date-column': [true, /requires --csv/],
+  'follow --csv --date-column': [true, raw('payload,local_date')],
   'follow --csv --from': ['2', raw('payment-1')],
   'follow --csv --since': ['0s', raw('payment-1')],
   'follow --csv --until': ['1d', raw('payment-1')],

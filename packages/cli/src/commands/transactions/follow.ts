@@ -159,6 +159,9 @@ export const followCommand = defineCommand({
     kind: option(z.enum(['data', 'config']).optional(), 'Print only blocks of this kind'),
     transactions: toggle('Print transactions instead of blocks; not with --kind'),
     csv: toggle('Print CSV for a spreadsheet; implies --transactions. Only --json is byte-exact'),
+    dateColumn: toggle(
+      'With --csv, append the column local_date, by which a spreadsheet can group rows',
+    ),
     keyPrefix: option(
       z.string().regex(KEY_PATTERN, 'must be the beginning of a key, such as account-').optional(),
       'Print only versions of the keys that start with this text; implies --transactions',
@@ -187,19 +190,21 @@ export const followCommand = defineCommand({
       'proof',
       'transactions',
       'csv',
+      'dateColumn',
       'keyPrefix',
       'since',
       'until',
     ],
-    '--key-prefix': ['transactions', 'csv', ...LIVE_OPTIONS],
-    '--transactions': ['csv', ...LIVE_OPTIONS],
-    '--csv': LIVE_OPTIONS,
+    '--key-prefix': ['transactions', 'csv', 'dateColumn', ...LIVE_OPTIONS],
+    '--transactions': ['csv', 'dateColumn', ...LIVE_OPTIONS],
+    '--csv': ['dateColumn', ...LIVE_OPTIONS],
     '': ['kind', ...LIVE_OPTIONS],
   },
   run: async (input, session) => {
     const { archive, channel: name, json } = input;
     const [since, until] = [timeOf(input.since), timeOf(input.until)];
     if (input.csv && json) throw usageError('Specify only one of --csv and --json.');
+    if (input.dateColumn && !input.csv) throw usageError('--date-column requires --csv.');
     if (since !== undefined && until !== undefined && until < since) {
       throw usageError('--until must not be earlier than --since.');
     }
