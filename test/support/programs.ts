@@ -61,6 +61,7 @@ export const programs = {
   rclone: usual('rclone', '1.53', 'archives in a mounted bucket'),
   fusermount3: usual('fusermount3', '3', 'archives in a mounted bucket', 'fuse3'),
   ssconvert: usual('ssconvert', '1.12', 'the test of CSV in a spreadsheet', 'gnumeric'),
+  zsh: usual('zsh', '5', 'the test of shell completion'),
   pgbouncer: usual('pgbouncer', '1.16', 'the tests of PostgreSQL behind a pooler'),
   ss: usual('ss', '5', 'the commands for several machines', 'iproute2'),
   alertmanager: usual('prometheus-alertmanager', '0.22', 'the tests of the inhibition rules'),

@@ -133,9 +133,9 @@ const builtInSections = `
 ## \`cairn help [command] [action]\`
 Print the options and examples of a command or an action, as \`-h\` and \`--help\` do.
 
-## \`cairn completion\`
+## \`cairn completion [bash|zsh]\`
 Print a script that completes commands, options, and the names of local channels and orderers. Add it to \`~/.bashrc\`, or to
-\`~/.zshrc\` after \`compinit\`.
+\`~/.zshrc\` after \`compinit\`, or save it as \`_cairn\` in a directory of zsh's \`fpath\`.
 `;
 
 export function cliPage(): string {

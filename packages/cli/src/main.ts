@@ -14,6 +14,7 @@ import { commands, topics } from './commands/index.ts';
 import { cairnVersion } from './commands/version.ts';
 import { type NameKind, printResult, type Session } from './framework/command.ts';
 import { parseCommandLine } from './framework/command-line.ts';
+import { expandShellWord } from './framework/completion.ts';
 import { adviseOnError, type ClusterChoice } from './framework/deployment.ts';
 import { withTypedCommands } from './framework/typed-commands.ts';
 import { bypassProxyForLoopback } from './proxy-variables.ts';
@@ -23,8 +24,9 @@ import { describeUnknownVariables } from './unknown-variables.ts';
 function namesForCompletion(
   { environment }: Terminal,
   kind: NameKind,
-  directory = environment.CAIRN_DIR,
+  word: string | undefined,
 ): readonly string[] {
+  const directory = word === undefined ? environment.CAIRN_DIR : expandShellWord(word, environment);
   const path = localClusterDirectory({ ...environment, CAIRN_DIR: directory });
   const cluster = readClusterFile(clusterDirectoryAt(path));
   if (cluster === null) return [];

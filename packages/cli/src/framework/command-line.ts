@@ -8,7 +8,7 @@ import { usageError } from '@cairn/toolkit';
 import { OVERRIDABLE_SETTINGS } from '../compat/released-flags.ts';
 import type { Terminal } from '../terminal/terminal.ts';
 import { type Command, type RawValues, readOptionText, valuesOf } from './command.ts';
-import { completionScript, completionsFor, type NameSource } from './completion.ts';
+import { completionHelp, completionScript, completionsFor, type NameSource } from './completion.ts';
 import { commandHelp, connectionHelp, overview } from './help.ts';
 import { actionOf, helpHint, labelOf, modeOf, modesUsing } from './modes.ts';
 import { connectionOptionNames } from './options.ts';
@@ -40,14 +40,14 @@ export function parseCommandLine(line: CommandLine, words: readonly string[]): P
   const [first, ...others] = words;
   if (first === '--get-yargs-completions')
     return print(completionsFor(commands, names, others).join('\n'));
-  if (first === 'completion' || (first === 'help' && others[0] === 'completion')) {
-    return print(completionScript);
-  }
   const flags = words.includes('--') ? words.slice(0, words.indexOf('--')) : words;
   if (flags.includes('--version')) return print(line.version);
   const typed = first === 'help' ? others : words;
-  const found = findCommand(commands, typed);
   const isHelpWanted = first === 'help' || flags.includes('--help') || flags.includes('-h');
+  if (typed[0] === 'completion') {
+    return print(isHelpWanted ? completionHelp : completionScript(others));
+  }
+  const found = findCommand(commands, typed);
   if (found === null) {
     if (isHelpWanted && typed[0] === 'connection') return print(connectionHelp(terminal));
     rejectUnknownCommand(line, typed);

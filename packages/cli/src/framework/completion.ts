@@ -1,4 +1,5 @@
 /** Shell completion for bash and zsh. It offers only the flags that apply to the words before the cursor. */
+import { usageError } from '@cairn/toolkit';
 import { isIgnoredSinceRelease } from '../compat/released-flags.ts';
 import {
   areExclusive,
@@ -11,7 +12,7 @@ import { actionOf, isSet, modesUsing } from './modes.ts';
 import { findCommand, tokenize, valuesIn } from './tokens.ts';
 import { modesOfAction, optionsOfModes, subcommandsOf } from './usage.ts';
 
-/** Returns channel or orderer names from the local cluster. */
+/** Returns channel or orderer names from the local cluster. `directory` is a word that the shell has not expanded. */
 export type NameSource = (kind: NameKind, directory: string | undefined) => readonly string[];
 
 /** Returns the options that can be combined with the typed values. */
@@ -51,6 +52,7 @@ function candidatesAfter(
   words: readonly string[],
   isFlag: boolean,
 ): readonly string[] {
+  if (words[0] === 'completion') return words.length === 1 ? [...SCRIPTS.keys()] : [];
   const isHelp = words[0] === 'help';
   const found = findCommand(commands, isHelp ? words.slice(1) : words);
   if (found === null) {
@@ -87,21 +89,77 @@ export function completionsFor(
   );
 }
 
+/** Matches a single-quoted or double-quoted string, an escaped character, or a variable. */
+const UNQUOTED_SYNTAX = /'([^']*)'|"((?:\\.|[^"\\])*)"|\\(.)|\$(\w+)|\$\{(\w+)\}/gs;
+const DOUBLE_QUOTED_SYNTAX = /\\([$`"\\])|\$(\w+)|\$\{(\w+)\}/g;
+
 /**
- * The shell completion script. The flag that the script passes to the CLI must not be
- * renamed, because scripts installed by earlier releases use it.
+ * Expands `~` and environment variables, and removes quotes, because shells pass the words to a
+ * completion as they were typed. Asking the shell to expand them would run any `$(...)` on each Tab.
  */
-export const completionScript = `# Shell completion for cairn. Add this to ~/.bashrc or ~/.zshrc.
-if [ -n "$ZSH_VERSION" ]; then
-  _cairn() {
-    local offered="$(cairn --get-yargs-completions "\${(@)words[1,CURRENT]}")"
-    if [ -n "$offered" ]; then compadd -- \${(f)offered}; else _default; fi
+export function expandShellWord(
+  word: string,
+  environment: Readonly<Record<string, string | undefined>>,
+): string {
+  type Group = string | undefined;
+  const expandSimple = (_match: string, escaped: Group, name: Group, braced: Group): string =>
+    escaped ?? environment[name ?? braced ?? ''] ?? '';
+  const home = /^~(\/|$)/.test(word) ? environment.HOME : undefined;
+  const rest = (home === undefined ? word : word.slice(1)).replace(
+    UNQUOTED_SYNTAX,
+    (match, single: Group, double: Group, escaped: Group, name: Group, braced: Group) =>
+      single ??
+      double?.replace(DOUBLE_QUOTED_SYNTAX, expandSimple) ??
+      expandSimple(match, escaped, name, braced),
+  );
+  return (home ?? '') + rest;
+}
+
+// The flag that the scripts pass to the CLI must not be renamed, because scripts installed by earlier
+// releases use it.
+const BASH_SCRIPT = `_cairn() {
+  local IFS=$'\\n'
+  COMPREPLY=($(cairn --get-yargs-completions "\${COMP_WORDS[@]:0:COMP_CWORD+1}"))
+}
+complete -o default -F _cairn cairn`;
+
+/** In `fpath`, the file is itself the body of `_cairn`, so it must also handle the first Tab. */
+const ZSH_SCRIPT = `_cairn() {
+  local offered="$(cairn --get-yargs-completions "\${(@)words[1,CURRENT]}")"
+  if [ -n "$offered" ]; then compadd -- \${(f)offered}; else _default; fi
+}
+if [ "\${funcstack[1]}" = _cairn ]; then _cairn "$@"; else compdef _cairn cairn; fi`;
+
+/** `compinit` ignores a file that does not start with this line. */
+const ZSH_HEADER = '#compdef cairn';
+
+const SCRIPTS = new Map([
+  ['bash', BASH_SCRIPT],
+  ['zsh', `${ZSH_HEADER}\n${ZSH_SCRIPT}`],
+]);
+
+const indent = (script: string): string => script.replace(/^/gm, '  ');
+
+export const completionHelp = `Usage: cairn completion [bash|zsh]
+
+Print a script that completes commands, options, and the names of local channels and orderers.
+Without an argument, the script works in both shells.
+
+Examples:
+  eval "$(cairn completion bash)"          in ~/.bashrc
+  eval "$(cairn completion zsh)"           in ~/.zshrc, after compinit
+  cairn completion zsh > ~/.zfunc/_cairn   or install it in a directory of $fpath`;
+
+/** Takes the words after `cairn completion`. Throws a usage error for an unsupported shell. */
+export function completionScript([shell, extra]: readonly string[]): string {
+  if (shell === undefined) {
+    return `${ZSH_HEADER}\nif [ -n "$ZSH_VERSION" ]; then\n${indent(ZSH_SCRIPT)}\nelse\n${indent(BASH_SCRIPT)}\nfi`;
   }
-  compdef _cairn cairn
-else
-  _cairn() {
-    local IFS=$'\\n'
-    COMPREPLY=($(cairn --get-yargs-completions "\${COMP_WORDS[@]:0:COMP_CWORD+1}"))
-  }
-  complete -o default -F _cairn cairn
-fi`;
+  const script = SCRIPTS.get(shell);
+  if (script !== undefined && extra === undefined) return script;
+  const fault =
+    script === undefined && !shell.startsWith('-')
+      ? `Completion supports bash and zsh, but not ${shell}`
+      : `Unknown argument: ${script === undefined ? shell : extra}`;
+  throw usageError(`${fault}. See "cairn completion --help".`);
+}

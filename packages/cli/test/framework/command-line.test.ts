@@ -99,9 +99,12 @@ describe('the command line', () => {
     expect(notes.split(/[ ,.]+/)).toEqual(expect.arrayContaining([...actions, 'rotate-key']));
   });
 
-  test('prints the completion script for "help completion" too', async () => {
-    expect((await cairn(['help', 'completion'])).out).toContain('complete -o default');
-  });
+  test.each(['help completion', 'completion --help', 'completion zsh -h'])(
+    '"%s" explains how to install the completion',
+    async (line) => {
+      expect((await cairn(line.split(' '))).out).toMatch(/^Usage: cairn completion.*fpath/s);
+    },
+  );
 
   test('uses the last value of a repeated option, so defaults can be overridden', async () => {
     const { terminal } = recordingTerminal();
@@ -163,6 +166,7 @@ describe('the command line', () => {
 
   test.each([
     [['cairn', 'stat'], 'status'],
+    [['cairn', 'completion', ''], 'bash\nzsh'],
     [['cairn', 'fetch', ''], 'newest\noldest\nconfig'],
     [['cairn', 'member', 're'], 'remove\nreplace'],
     [['cairn', 'explain', 'NO_L'], 'NO_LEADER'],
@@ -184,6 +188,8 @@ describe('the command line', () => {
 
   test.each([
     [['--dir', 'there'], /Missing command/],
+    [['completion', 'fish'], /supports bash and zsh, but not fish/],
+    [['completion', 'zsh', 'bash'], /Unknown argument: bash/],
     [['sumbit'], /Unknown command sumbit; did you mean submit\?/],
     [['stat'], /Unknown command stat; did you mean (start|status)\?/],
     [['frobnicate'], /Unknown command frobnicate\. Run "cairn --help" to list/],

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { commands } from '../../src/commands/index.ts';
-import { completionsFor } from '../../src/framework/completion.ts';
+import { completionsFor, expandShellWord } from '../../src/framework/completion.ts';
 
 const complete = (text: string): string[] =>
   completionsFor(commands, (kind) => [`local-${kind}`], `cairn ${text}`.split(' '));
@@ -33,4 +33,17 @@ test.each([
   ['status --channel =', 'local-channels'],
 ])('completes words that bash has split: %s', (text, offered) => {
   expect(complete(text)).toEqual([offered]);
+});
+
+test.each([
+  ['~', '/home/$A b'],
+  ['~/ledger', '/home/$A b/ledger'],
+  ['$HOME/ledger', '/home/$A b/ledger'],
+  [`"\${A}"/$A$UNSET`, 'x/x'],
+  ['my\\ ledger/\\$A', 'my ledger/$A'],
+  [`'$A'"'\\$A\\b"`, "$A'$A\\b"],
+  ['"~"/a/~', '~/a/~'],
+  ['$(touch file)', '$(touch file)'],
+])('expands the word %s to %s', (word, expanded) => {
+  expect(expandShellWord(word, { HOME: '/home/$A b', A: 'x' })).toBe(expanded);
 });
