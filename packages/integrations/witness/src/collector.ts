@@ -4,7 +4,9 @@
  *   <channel>-<channel id>-<history>.cosigned   the latest witnessed checkpoint of each origin
  *
  * Invariants: a checkpoint is served only after it has met the quorum and is on disk. All witnesses
- * receive the same checkpoint, and no witness is awaited once the quorum is met.
+ * receive the same checkpoint, and no witness is awaited once the quorum is met. Later cosignatures are
+ * added to the checkpoint. Until a checkpoint meets the quorum, the previous one is served, even after a
+ * restart, and the last checkpoint of each earlier origin is served too.
  */
 import { join } from 'node:path';
 import type { TreeSource } from '@cairn/client/internal';
