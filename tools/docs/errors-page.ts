@@ -41,6 +41,18 @@ looked up the id. Before you treat the transaction as failed, fix the cause and 
 | \`MALFORMED_REQUEST\`, \`BAD_HEADER\`, \`CREDENTIALS_INVALID\` | An option, a header or the author's key is invalid. |
 | \`BAD_REPLY\`, \`VERIFICATION_FAILED\` | A read before the submission returned invalid data. |
 | Any REST error without an \`id\` | The gateway rejected the whole request, for example with \`THROTTLED\`, or a request to \`/batches\` with \`DISCONNECTED\`. |
+
+## After a recovery
+
+A [recovery](../guides/audit.md#prove-after-a-recovery) affects a running application as follows. The client looks for a recovery
+before it reports \`VERIFICATION_FAILED\`, which can delay that error by four seconds.
+
+| Situation | Effect |
+|---|---|
+| The channel's administrators approved the recovery. | The application keeps working. Reads can fail with \`VERIFICATION_FAILED\` until the new history has a checkpoint from the last five minutes, by the application's clock. |
+| The channel has no administrators. | Reads of older blocks fail with \`PIN_NEEDED\` until the application reopens the channel with a new trusted state. |
+| \`submit\` has \`certified: true\`, and the channel has no \`state\` option. | The receipt's \`unproved\` field reports \`PIN_NEEDED\`. |
+| The application has read blocks that the recovery lost. | It gets \`CHANNEL_MISMATCH\`, and the error lists those blocks. |
 `;
 
 export function errorsPage(): string {
