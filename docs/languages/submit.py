@@ -1,15 +1,21 @@
 """Submits a transaction over the REST API, and retries until the outcome is known.
 
-  python3 submit.py http://127.0.0.1:8080 mychannel payment-17 'pay 5 to alice'
+  python3 submit.py http://127.0.0.1:8080 mychannel payment-17 'pay 5 to alice' [CHANNEL_ID [SEED_FILE]]
 
 Store the id with your own record before you submit. A retry with the same id and payload never
 creates a second transaction, even after a crash. Set CAIRN_TOKEN if the gateway requires a token.
+
+With a writer's seed file, the transaction is signed. Only that needs PyNaCl (Debian: python3-nacl).
 """
+import base64
+import binascii
 import contextlib
+import hashlib
 import http.client
 import json
 import os
 import random
+import re
 import ssl
 import sys
 import time
@@ -75,14 +81,53 @@ def post(request):
     return {"error": {"retryable": True, "message": message}}
 
 
-def submit(url, channel, transaction_id, payload, timeout_seconds=60):
-    """Returns the receipt. The payload is bytes."""
+def with_checksum(data):
+    """Appends the CRC-16/XMODEM that ends every NATS key."""
+    return data + binascii.crc_hqx(data, 0).to_bytes(2, "little")
+
+
+def read_author(seed_file):
+    """Returns the signing key in a seed file, such as billing.signing.nk from `cairn user add`."""
+    from nacl.signing import SigningKey
+
+    with open(seed_file, encoding="latin-1") as file:
+        # An editor may have added a byte order mark, or saved the file as UTF-16.
+        text = re.sub("[^A-Z2-7]", "", file.read())
+    data = base64.b32decode(text + "======") if re.fullmatch("SU.{56}", text) else b""
+    if data != with_checksum(data[:34]):
+        raise ValueError(f"{seed_file} does not contain a valid seed, which has 58 characters and starts with SU.")
+    return SigningKey(data[2:34])
+
+
+def signature_headers(author, channel_id, transaction_id, payload):
+    """Signs a transaction, as specified under "Signatures" in docs/reference/format.md."""
+    if not re.fullmatch("[!-~]{1,64}", transaction_id):
+        raise ValueError(f"The id {transaction_id!r} must be 1 to 64 printable ASCII characters without spaces.")
+    public_key = bytes(author.verify_key)
+    unsigned = bytes([1, 0, len(transaction_id)]) + transaction_id.encode() + payload
+    leaf_hash = hashlib.sha256(b"\0" + unsigned).digest()
+    message = b"cairn-transaction-v1\0" + bytes.fromhex(channel_id) + public_key + leaf_hash
+    return {
+        "Cairn-Author": base64.b32encode(with_checksum(b"\xa0" + public_key)).decode(),
+        "Cairn-Signature": author.sign(message).signature.hex(),
+    }
+
+
+def submit(url, channel, transaction_id, payload, timeout_seconds=60, *, channel_id=None, author=None):
+    """Returns the receipt. The payload is bytes, the channel id is hexadecimal, and the author is from read_author."""
     if not transaction_id:
         raise ValueError("A safe retry needs an id.")
     if not isinstance(payload, (bytes, bytearray, memoryview)):
         raise TypeError(f"The payload must be bytes, not {type(payload).__name__}. Encode it first.")
+    if channel_id is not None and not re.fullmatch("[0-9a-f]{64}", channel_id):
+        raise ValueError(f"The channel id {channel_id!r} must be 64 lowercase hexadecimal characters.")
+    headers = {} if channel_id is None else {"Cairn-Channel-Id": channel_id}
+    if author is not None:
+        if channel_id is None:
+            raise ValueError("A signature covers the channel id, so pass channel_id together with author.")
+        headers.update(signature_headers(author, channel_id, transaction_id, payload))
     query = urllib.parse.urlencode({"id": transaction_id})
-    request = urllib.request.Request(f"{url}/v1/channels/{channel}/transactions?{query}", payload)
+    request = urllib.request.Request(f"{url}/v1/channels/{channel}/transactions?{query}", payload, headers)
     token = os.environ.get("CAIRN_TOKEN", "").strip()
     if token:
         request.add_header("Authorization", f"Bearer {token}")
@@ -103,9 +148,12 @@ def submit(url, channel, transaction_id, payload, timeout_seconds=60):
 
 
 if __name__ == "__main__":
-    url, channel, transaction_id, text = sys.argv[1:]
+    if not 5 <= len(sys.argv) <= 7:
+        sys.exit(__doc__)
+    url, channel, transaction_id, text, channel_id, seed_file = (sys.argv[1:] + [None, None])[:6]
     try:
-        receipt = submit(url, channel, transaction_id, text.encode())
-    except (Rejected, OutcomeUnknown, ValueError) as error:
+        author = None if seed_file is None else read_author(seed_file)
+        receipt = submit(url, channel, transaction_id, text.encode(), channel_id=channel_id, author=author)
+    except (Rejected, OutcomeUnknown, ValueError, OSError) as error:
         sys.exit(f"{type(error).__name__}: {error}")
     print(f"{receipt['id']} is transaction {receipt['index']} of block {receipt['block']}")

@@ -28,7 +28,7 @@ import { checkout } from '../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
 import { exampleAt, hasGo, hasPython, PYTHON, run, runGo, runPython } from './other-languages.ts';
-import { type LocalCluster, startLocalCluster } from './support.ts';
+import { commandsIn, type LocalCluster, startLocalCluster } from './support.ts';
 
 if (!hasPython) process.stderr.write('SKIPPED: the example in Python needs python3-nacl\n');
 if (!hasGo) process.stderr.write('SKIPPED: the example in Go needs golang-go\n');
@@ -86,6 +86,47 @@ describe('an example program', () => {
       });
     },
     60_000,
+  );
+
+  test.skipIf(!hasPython)(
+    'in Python signs for a channel with restricted writers',
+    async () => {
+      const { done } = commandsIn(cluster.dir);
+      const definition = join(cluster.dir, 'signed.yaml');
+      writeFileSync(definition, 'channel: signed\nmembers: all\n');
+      await done('channel', 'create', '-f', definition);
+      for (const user of ['billing', 'mallory']) await done('user', 'add', user);
+      await done('writer', 'add', 'billing', '-c', 'signed');
+      const url = cluster.clusterJson().console!;
+      const read = async (path: string) => (await fetch(`${url}/v1/channels/signed${path}`)).json();
+      const { channelId } = (await read('')) as { channelId: string };
+      const seedOf = (user: string) => join(cluster.dir, 'keys', `${user}.signing.nk`);
+      const submit = (id: string, ...signing: string[]) =>
+        runPython('submit.py', [url, 'signed', id, 'pay 5 €', ...signing]);
+
+      const { stdout } = await submit('payment+18', channelId, seedOf('billing'));
+      expect(await read('/transactions/payment+18?payload')).toMatchObject({
+        authorVerified: true,
+        payload: Buffer.from('pay 5 €').toString('base64'),
+      });
+      expect((await submit('payment+18', channelId, seedOf('billing'))).stdout).toBe(stdout);
+
+      await expect(submit('a')).rejects.toThrow('Rejected: NOT_SIGNED');
+      await expect(submit('a', channelId, seedOf('mallory'))).rejects.toThrow('NOT_A_WRITER');
+      await expect(submit('a', '0'.repeat(64), seedOf('billing'))).rejects.toThrow(
+        'Rejected: CHANNEL_MISMATCH',
+      );
+      await expect(submit('a', seedOf('billing'))).rejects.toThrow('ValueError: The channel id');
+      const seed = readFileSync(seedOf('billing'), 'utf8');
+      writeFileSync(
+        seedOf('typo'),
+        `${seed.slice(0, 9)}${seed[9] === 'A' ? 'B' : 'A'}${seed.slice(10)}`,
+      );
+      await expect(submit('a', channelId, seedOf('typo'))).rejects.toThrow(
+        'not contain a valid seed',
+      );
+    },
+    120_000,
   );
 
   describe.skipIf(!existsSync(PYTHON))('in Python over REST', () => {
