@@ -16,6 +16,7 @@ import { type LocalCluster, startLocalCluster } from './support.ts';
 const generators = [
   'openapi-typescript@7.13.0',
   'openapi-fetch@0.17.0',
+  'openapi-typescript-codegen@0.31.0',
   'orval@8.48.0',
   'swagger-typescript-api@13.14.0',
 ];
@@ -84,6 +85,13 @@ describe('a generated client submits JSON and exact bytes, appends, and reads bl
       const files = ['--input', './openapi.json', '--output', 'orval-api.ts'];
       await exec('node_modules/.bin/orval', ...files, '--client', 'fetch');
       return await runTypeScript('orval');
+    },
+    async codegen() {
+      const files = ['--input', 'openapi.json', '--output', 'codegen-api'];
+      await exec('node_modules/.bin/openapi', ...files, '--useOptions');
+      // The generated imports have no file extensions, so they must be compiled as CommonJS.
+      writeFileSync(join(directory.path, 'codegen-api/package.json'), '{ "type": "commonjs" }');
+      return await runTypeScript('codegen');
     },
     async swagger() {
       const words = ['generate', '-p', 'openapi.json', '-o', '.', '-n', 'Api.ts'];

@@ -124,6 +124,8 @@ curl http://127.0.0.1:8080/v1/channels/mychannel/blocks/newest
 curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 \`\`\`
 
+To submit a file, use \`--data-binary @FILE\`. With \`--data\` or \`-d\`, curl removes the file's line breaks.
+
 A payload can be any bytes, but must not be empty. By default, a transaction is limited to 256 KiB, including its id and
 [encoding](format.md#block-layout) (see [\`batch.maxTransactionBytes\`](configuration.md#channel-definition)). A larger one gets 413 \`TRANSACTION_TOO_LARGE\`.
 After an early rejection, the server discards the rest of the body, so that the client can finish sending and read the response.
@@ -293,13 +295,19 @@ console.log(data?.block.transactions[receipt.index]?.id);
 most clients send a GET instead. That request can return 200 although nothing was submitted. Use \`redirect: 'error'\` with
 \`fetch\`, and \`AllowAutoRedirect = false\` in C#. In a proxy, redirect with status 308, which preserves the request.
 
-The document is also tested with Orval, \`swagger-typescript-api\`, and NSwag for C#. Integers such as \`timestampMs\` are
-marked as \`int64\`. In C#, pass a block number to \`GetBlockAsync\` as a string.
-
 Cairn stores the body exactly as it arrives, and generated clients encode the body of \`submitTransaction\` as JSON. That
-adds quotes to a string, and turns a JavaScript \`File\` into \`{}\`. **To submit text or binary data unchanged, use
-\`submitRawTransaction\`**, or a batch with \`text\` or a base64 \`payload\`. \`getRawBlock\` returns a block's canonical bytes.
-With \`openapi-fetch\`, these two operations need \`bodySerializer: (body) => body\` and \`parseAs: 'arrayBuffer'\`, respectively.
+adds quotes to a string, and turns a JavaScript \`File\` into \`{}\`. **To submit text or binary data unchanged, use the call
+in this table.** These generators are tested with the calls shown, and with \`submitTransaction\`, \`submitBatch\`, \`appendToKey\` and \`getBlock\`:
+
+| Generator | Submit bytes | Read a block's canonical bytes |
+|---|---|---|
+| \`openapi-typescript\` with \`openapi-fetch\` | \`submitRawTransaction\` with \`bodySerializer: (body) => body\` | \`getRawBlock\` with \`parseAs: 'arrayBuffer'\` |
+| Orval, with \`--client fetch\` | \`submitRawTransaction\` with a \`Blob\` | \`getRawBlock\` |
+| \`openapi-typescript-codegen\` | \`submitRawTransaction\` with a \`Blob\` | Use \`fetch\`, because this client decodes the response as text. |
+| \`swagger-typescript-api\` | \`submitBatch\` with a base64 \`payload\`. Its \`submitRawTransaction\` cannot send a file, and gets 415. | \`getRawBlock\` with \`format: 'blob'\` |
+| NSwag for C# | \`SubmitBatchAsync\` with a base64 \`Payload\` | Not tested |
+
+Integers such as \`timestampMs\` are marked as \`int64\`. In C#, pass a block number to \`GetBlockAsync\` as a string.
 
 `;
 

@@ -42,7 +42,7 @@ function operationOf(route: Route): Json {
   return {
     operationId,
     summary,
-    parameters: parameters.map(parameterOf),
+    parameters: parameters.filter(({ isUnlisted }) => !isUnlisted).map(parameterOf),
     ...(body !== undefined && {
       requestBody: { description: body, required: true, content: contentOf(bodyContent) },
     }),
@@ -112,6 +112,9 @@ function adaptForGenerators({ jsonSchema }: { readonly jsonSchema: JsonSchema })
     delete jsonSchema.anyOf;
     Object.assign(jsonSchema, value, { type: [value.type, 'null'] });
   }
+  // Several patterns become an `allOf` without types, which yields invalid TypeScript. The route
+  // still checks the patterns.
+  if (jsonSchema.allOf?.every(({ pattern }) => pattern !== undefined)) delete jsonSchema.allOf;
   if (Number.isInteger(jsonSchema.const)) jsonSchema.type = 'integer';
   // Without a format, generated clients use 32-bit integers, which are too small for a timestamp.
   if ((jsonSchema.maximum ?? 0) >= 2 ** 31) jsonSchema.format = 'int64';

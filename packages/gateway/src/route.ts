@@ -15,6 +15,8 @@ export interface RouteParameter {
   readonly in: 'path' | 'query' | 'header';
   readonly description: string;
   readonly schema: z.ZodType;
+  /** True if the route accepts the parameter, but the OpenAPI document omits it. */
+  readonly isUnlisted?: true;
 }
 
 export interface RouteRequest {

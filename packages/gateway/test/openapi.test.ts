@@ -26,6 +26,11 @@ test('only the batch outcome uses anyOf, because anyOf becomes an empty class in
   expect(nodes.filter((node) => 'anyOf' in node)).toEqual([{ anyOf }]);
 });
 
+test('only the batch outcome uses allOf, because an allOf of patterns becomes invalid TypeScript', () => {
+  const { schemas } = Object(openapiOf(routes, '0.0.0')).components;
+  expect(nodes.filter((node) => 'allOf' in node)).toEqual([schemas.Outcome]);
+});
+
 test('a batch outcome lists the fields of both receipts and rejections', () => {
   const { schemas } = Object(openapiOf(routes, '0.0.0')).components;
   const [fields] = schemas.Outcome.allOf;
@@ -45,6 +50,18 @@ test('every body has one media type, because generated clients confuse two types
   const types = nodes.flatMap(({ content }) => (content ? [Object.keys(content)] : []));
   expect(types).toContainEqual(['application/octet-stream']);
   expect(types.filter(({ length }) => length !== 1)).toEqual([]);
+});
+
+test('the parameters of an operation have distinct names in generated code', () => {
+  const operations = nodes.filter((node) => 'operationId' in node);
+  const collisions = operations.flatMap(({ operationId, parameters }) => {
+    const names = (parameters as Node[]).map(({ name }) =>
+      `${name}`.toLowerCase().replace(/[^a-z0-9]/g, ''),
+    );
+    return names.filter((name, at) => names.indexOf(name) < at).map((name) => [operationId, name]);
+  });
+  expect(operations).toHaveLength(routes.length);
+  expect(collisions).toEqual([]);
 });
 
 test('every read of a removed channel returns 410, and declares that status', async () => {

@@ -28,12 +28,18 @@ const lastEventIdHeader = parameter(
   z.string().regex(EVENT_ID).optional(),
 );
 
-/** EventSource polyfills that cannot set headers resume a stream with this query parameter. */
-export const lastEventIdQuery = parameter(
-  'query',
-  'lastEventId',
-  'An alternative to the Last-Event-ID header. The header takes precedence.',
-);
+/**
+ * EventSource polyfills that cannot set headers resume a stream with this query parameter. It is
+ * unlisted, because a generator would give it the same name as the header.
+ */
+export const lastEventIdQuery = {
+  ...parameter(
+    'query',
+    'lastEventId',
+    'An alternative to the Last-Event-ID header. The header takes precedence. The OpenAPI document lists only the header.',
+  ),
+  isUnlisted: true,
+} as const;
 
 const streamParameters = [...channelParameters, lastEventIdHeader, lastEventIdQuery];
 

@@ -92,8 +92,28 @@ export const rawSubmitRoute: Route = {
   path: '/v1/channels/{channel}/raw-transactions',
   operationId: 'submitRawTransaction',
   summary: 'Submit one transaction from a generated client, without encoding it as JSON.',
+  body: `The payload: arbitrary bytes, not empty. It is stored exactly as sent. A file or buffer that the client encoded as JSON, such as \`{}\`, gets 415 unless the Content-Type is \`${contentTypes.bytes}\`.`,
   bodyContent: { [contentTypes.bytes]: null },
+  handle: (context, request) => submit(context, request, rejectStringifiedBytes),
 };
+
+/** The start of what `JSON.stringify` returns for a `File` or `Blob`, a `Buffer`, and a `Uint8Array`. */
+const STRINGIFIED_BYTES = /^\{(\}$|"type":"Buffer","data":\[|"0":\d+(\}$|,"1":\d+[,}]))/;
+const STRINGIFIED_START_BYTES = 32;
+
+/**
+ * Some generated clients encode every body as JSON, so the caller would get a receipt for other
+ * bytes than its file. Those clients do not send the declared media type. Requiring that type for
+ * every body would break released callers, which send text under any type.
+ */
+function rejectStringifiedBytes(payload: Uint8Array, contentType = ''): void {
+  if (contentType.split(';')[0]!.trim().toLowerCase() === contentTypes.bytes) return;
+  const start = String.fromCharCode(...payload.subarray(0, STRINGIFIED_START_BYTES));
+  if (!STRINGIFIED_BYTES.test(start)) return;
+  const shown = payload.length > start.length ? `${start}...` : start;
+  const message = `The body is ${shown}, which a client sends if it encodes a file or buffer as JSON. Send the bytes unencoded, or as the base64 payload of a batch. To store this body as it is, send Content-Type: ${contentTypes.bytes}.`;
+  throw cairnError('UNSUPPORTED_MEDIA_TYPE', { message });
+}
 
 /**
  * Returns the id from the `Idempotency-Key` header or the query. The lookup route at the same URL
@@ -118,8 +138,13 @@ function requirePayload(payload: Uint8Array | null): Uint8Array {
 export const isInconclusive = (error: CairnError, channel: string): boolean =>
   isName(channel) && isOutage(error);
 
-async function submit(context: RouteContext, request: RouteRequest): Promise<Response> {
+async function submit(
+  context: RouteContext,
+  request: RouteRequest,
+  checkPayload?: (payload: Uint8Array, contentType?: string) => void,
+): Promise<Response> {
   const payload = await readPayload(request);
+  checkPayload?.(payload, request.header('Content-Type'));
   const key = idempotencyKeyOf(request);
   // Only the outcome reveals a generated id, so the access log needs it even if the caller leaves.
   const isDetached = key === undefined && context.hasAccessLog;

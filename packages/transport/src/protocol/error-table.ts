@@ -276,8 +276,9 @@ const errorTable = {
   UNSUPPORTED_MEDIA_TYPE: {
     status: 415,
     meaning:
-      'The body is compressed or a multipart form. Cairn orders the body as it is and decodes neither.',
-    whatToDo: 'Send the payload itself, without Content-Encoding and not as a multipart form.',
+      'The body is compressed, a multipart form, or a file that the client encoded as JSON. Cairn does not decode a body.',
+    whatToDo:
+      'Send the payload itself, with Content-Type: application/octet-stream and without Content-Encoding.',
   },
   HOST_NOT_ALLOWED: {
     status: 421,
