@@ -251,6 +251,14 @@ for (const [at, client] of clients.entries()) {
     );
   });
 
+  test('the client package has the programs that the audit trail guide copies', () => {
+    const filesIn = (root: string) => {
+      const folder = join(root, 'docs/examples/audit-trail');
+      return readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), 'utf8')]);
+    };
+    expect(filesIn(join(project, 'node_modules', '@cairn', 'client'))).toEqual(filesIn(checkout));
+  });
+
   test('every relative link leads to a file in the same package', () => {
     for (const name of ['client', 'cli', 'testing']) {
       const folder = join(project, 'node_modules', '@cairn', name);

@@ -1,4 +1,4 @@
-/** Runs docs/guides/audit-trail.md as written, and adds an outage before the audit. The tests run in order. */
+/** Runs docs/guides/audit-trail.md and its programs as written, and adds outages. The tests run in order. */
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, test as anyTest, beforeAll, expect, vi } from 'vitest';
@@ -15,11 +15,8 @@ vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
 const test = anyTest.skipIf(findPostgres() === null);
 
 const page = readFileSync(join(checkout, 'docs/guides/audit-trail.md'), 'utf8');
-const fencesOf = (wanted: string): string[] =>
-  [...page.matchAll(/^```(\w+)\n(.*?)^```$/gms)].flatMap(([, language, text = '']) =>
-    language === wanted ? [text] : [],
-  );
-const steps = fencesOf('sh');
+const steps = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text = '']) => text);
+const RECORD_EVENT_4 = 'node app.js record acme event-4 2026-12-03T09:00Z user-9 login';
 const started: GuardedProcess[] = [];
 let directory: GuardedDirectory;
 let postgres: PostgresServer;
@@ -44,6 +41,7 @@ async function start(script: string): Promise<GuardedProcess> {
     outputFile: pathOf(`step-${started.length}.log`),
     environment: {
       ...environmentWithoutSettings(),
+      PATH: `${findPostgres()}:${process.env.PATH}`,
       PGHOST: '127.0.0.1',
       PGPORT: `${postgres.port}`,
       PGUSER: 'cairn',
@@ -60,10 +58,15 @@ async function run(script: string): Promise<string> {
   return shell.output();
 }
 
+async function fail(script: string): Promise<string> {
+  const shell = await start(script);
+  expect(await shell.ended, shell.output()).toBe(1);
+  return shell.output();
+}
+
 async function untilProjected(tenant: string, count: number): Promise<void> {
-  const isProjected = () =>
-    postgres.sql("SELECT to_regclass('events')") !== '' &&
-    postgres.sql(`SELECT count(*) FROM events WHERE channel = 'tenant-${tenant}'`) === `${count}`;
+  const query = `SELECT count(*) FROM events NATURAL JOIN tenants WHERE name = '${tenant}'`;
+  const isProjected = () => postgres.sql(query) === `${count}`;
   await until(
     `${tenant} has ${count} rows`,
     () => isProjected() || !projection.isRunning(),
@@ -86,8 +89,8 @@ beforeAll(async () => {
   directory = makeGuardedDirectory('cairn-trail-', { hasDetached: true });
   symlinkSync(join(checkout, 'node_modules'), pathOf('node_modules'));
   writeFileSync(pathOf('package.json'), '{"type":"module"}');
-  for (const code of fencesOf('js')) writeFileSync(pathOf(/^\/\/ (\S+)/.exec(code)![1]!), code);
-  await run(nextStep('cairn up'));
+  // The packed client has the same files as the checkout: see test/deploy/packages.long.test.ts.
+  await run(nextStep('cairn up').replace('node_modules/@cairn/client', `'${checkout}'`));
 });
 afterAll(async () => {
   await Promise.all(started.map((shell) => shell.kill()));
@@ -95,36 +98,47 @@ afterAll(async () => {
   await postgres?.close();
 });
 
-test('the unit test passes', async () => {
-  expect(await run(nextStep('node --test'))).toMatch(/ pass 1\n/);
-});
-
-test("a tenant's channel has the spare key, and its events are projected", async () => {
+test("a tenant's channel has the spare key, and accepts only the service's events", async () => {
   await run(nextStep('signup acme'));
-  projection = await start(`exec ${nextStep('project')}`);
+  await run(nextStep('event-1'));
   const spareKey = readFileSync(pathOf('.cairn/keys/admin.spare.pub'), 'utf8').trim();
   expect(await cairn('admin', 'list', '-c', 'tenant-acme')).toContain(spareKey);
+  await expect(cairn('submit', '-c', 'tenant-acme', 'forged')).rejects.toThrow('writers policy');
+  expect(await fail('node app.js record acm a b c d')).toContain('Unknown tenant: acm');
+});
+
+test('a repeated signup saves the same channel id, even if the first did not save it', async () => {
+  const saved = postgres.sql('SELECT * FROM tenants');
+  await run('node app.js signup acme');
+  postgres.sql('DELETE FROM tenants');
+  await run('node app.js signup acme');
+  expect(postgres.sql('SELECT * FROM tenants')).toBe(saved);
+});
+
+test('the unit tests pass', async () => {
+  expect(await run(nextStep('node --test'))).toMatch(/ pass 2\n/);
+});
+
+test('events are projected', async () => {
+  projection = await start(`exec ${nextStep('project')}`);
   await untilProjected('acme', 1);
-  expect(await readHealth()).toMatch(/^200 /);
+  expect(await readHealth()).toBe('200 {}');
 });
 
 test('the projection reports a lost database connection, and exits for a restart', async () => {
-  // The pool closes idle connections, so start with a fresh one.
-  await projection.kill();
-  const sessions = "FROM pg_stat_activity WHERE application_name = 'restarted' AND state = 'idle'";
-  projection = await start('PGAPPNAME=restarted exec node app.js project');
-  const terminate = `SELECT pg_terminate_backend(pid) ${sessions}
-    AND query NOT LIKE '%CREATE%' AND state_change < now() - interval '2 seconds'`;
-  await until('the connection is terminated', () => postgres.sql(terminate) !== '', 90_000);
+  postgres.sql(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+    WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()`);
   expect(await projection.ended).toBe(1);
-  expect(projection.output()).toContain('Lost the connection to PostgreSQL');
+  expect(projection.output()).toContain('terminating connection');
   projection = await start('exec node app.js project');
 });
 
 test('a signup names a stopped member, while recording continues', async () => {
-  expect(await run(nextStep('signup globex'))).toMatch(
-    /orderer3.*globex is pending.*event-2 is in block.*globex is ready/s,
-  );
+  await cairn('orderer', 'stop', 'orderer3');
+  expect(await fail('node app.js signup globex')).toContain('orderer3');
+  await run('node app.js record acme event-3 2026-12-02T09:00Z user-7 export');
+  await cairn('orderer', 'start', 'orderer3');
+  await run('node app.js signup globex');
   await untilProjected('acme', 2);
 });
 
@@ -134,71 +148,73 @@ test('malformed events are projected, and pages split events with the same time'
     JSON.stringify({ time: '2026-11-01T09:00:00.123Z', actor: 'user-7', action: `view-${at}` }),
   );
   writeFileSync(pathOf('events.jsonl'), `${ordinary.join('\n')}\n`);
-  for (const payload of malformed) await cairn('submit', '-c', 'tenant-globex', payload);
-  await cairn('submit', '-c', 'tenant-globex', '--lines', pathOf('events.jsonl'));
+  const submit = ['submit', '-c', 'tenant-globex', '--author', 'service'];
+  for (const payload of malformed) await cairn(...submit, payload);
+  await cairn(...submit, '--lines', pathOf('events.jsonl'));
   await untilProjected('globex', 63);
-  const first = await run('node page.js globex user-7');
+  const first = await run('node app.js page globex user-7');
   const [, time, id] = [...first.matchAll(/(\S+Z) +│ +('\S+')/g)].at(-1)!;
-  const second = await run(`node page.js globex user-7 ${time} ${id}`);
+  const second = await run(`node app.js page globex user-7 ${time} ${id}`);
   const pages = [first, second].map((text) => text.match(/view-\d+/g)!);
   expect(pages.map(({ length }) => length)).toEqual([50, 10]);
   expect(new Set(pages.flat()).size).toBe(60);
 });
 
-test('programs that start while all orderers are down log the cause', async () => {
+test('programs that start while all orderers are down report the cause', async () => {
   await projection.kill();
   const orderers = ['orderer1', 'orderer2', 'orderer3'];
   for (const name of orderers) await cairn('orderer', 'stop', name, '--force');
   projection = await start('exec node app.js project');
-  // The signal that the guide recommends for web requests must not hide the cause.
-  const [signal] = /AbortSignal\.timeout\(\w+\)/.exec(page)!;
-  const app = readFileSync(pathOf('app.js'), 'utf8');
-  writeFileSync(pathOf('request.js'), app.replaceAll('stop.signal', signal));
-  const signup = await start('exec node request.js signup acme');
-  const recording = await start(
-    'exec node request.js record acme event-3 2026-12-03T09:00Z user-9 login',
-  );
-  expect(await Promise.all([signup.ended, recording.ended])).toEqual([1, 1]);
-  expect(signup.output()).toContain('orderer1');
-  expect(recording.output()).toContain('No orderer of channel mychannel answers');
-  await untilLogged(projection, 'Waiting: NO_ANSWER');
-  expect(await readHealth()).toMatch(/^503 .*NO_ANSWER/);
+  const [signup, recording] = await Promise.all([
+    fail('node app.js signup initech'),
+    fail(RECORD_EVENT_4),
+  ]);
+  expect(signup).toContain('orderer1');
+  expect(recording).toMatch(/^OUTCOME_UNKNOWN \(NO_(LEADER|ANSWER)\)/);
+  await untilLogged(projection, 'acme: NO_ANSWER');
+  expect(await readHealth()).toMatch(/^503 .*"acme":"NO_ANSWER"/);
   for (const name of orderers) await commandsIn(pathOf('.cairn')).startUnready(name);
-  await untilLogged(projection, 'Resumed');
-  await expect.poll(readHealth, { timeout: 90_000, interval: 500 }).toContain('"healthy"');
+  await untilLogged(projection, 'acme: resumed');
+  await expect.poll(readHealth, { timeout: 90_000, interval: 500 }).toBe('200 {}');
 });
 
-test('an event waits for a frozen channel, logs the reason, and is projected once', async () => {
+test('an event for a frozen channel reports the cause, and its retry is projected once', async () => {
   await cairn('channel', 'freeze', '-c', 'tenant-acme');
-  const recording = await start(
-    'exec node app.js record acme event-3 2026-12-03T09:00Z user-9 login',
-  );
-  await untilLogged(recording, 'Waiting: FROZEN');
+  expect(await fail(RECORD_EVENT_4)).toMatch(/^OUTCOME_UNKNOWN \(FROZEN\)/);
   await cairn('channel', 'unfreeze', '-c', 'tenant-acme');
-  await recording.ended;
-  expect(recording.output()).toMatch(/Resumed\nevent-3 is in block/);
+  await run(RECORD_EVENT_4);
   await untilProjected('acme', 3);
 });
 
-test('the projection starts after a tenant was removed, and stops cleanly', async () => {
+test('a removed tenant, a wrong row or a note in a shared channel stops no other tenant', async () => {
   await cairn('channel', 'remove', '-c', 'tenant-globex', '--yes');
+  await cairn('submit', '-c', 'mychannel', '--id', 'tenant-acme-closed', 'closed by support');
+  await run('node app.js signup initech');
+  postgres.sql(`UPDATE tenants SET channel_id = repeat('1', 64) WHERE name = 'initech';
+    INSERT INTO tenants VALUES ('acme closed', repeat('2', 64))`);
   projection.signal('SIGTERM');
   expect(await projection.ended, projection.output()).toBe(0);
   projection = await start('exec node app.js project');
-  await run('node app.js record acme event-4 2026-12-04T09:00Z user-9 logout');
+  await untilLogged(projection, 'initech: CHANNEL_MISMATCH');
+  await untilLogged(projection, 'acme closed: ');
+  await run('node app.js record acme event-5 2026-12-04T09:00Z user-9 logout');
   await untilProjected('acme', 4);
-});
-
-test('an auditor verifies and reads the trail offline', async () => {
-  await run(nextStep('cairn down'));
-  expect(await run(nextStep('--csv'))).toContain('The trail is complete');
-  expect(readFileSync(pathOf('acme.csv'), 'utf8')).toMatch(
-    /event-1.*login.*event-2.*close-2026-q4/s,
-  );
+  expect(await readHealth()).toMatch(/^503 .*"initech":"CHANNEL_MISMATCH"/);
+  expect(projection.output()).not.toContain('globex');
 });
 
 test("a tenant sees one actor's events, newest first, and none of another tenant", async () => {
-  const shown = await run(nextStep('page.js'));
-  expect(shown.match(/(event|view)-\d+/g)).toEqual(['event-2', 'event-1']);
+  const shown = await run(nextStep('page acme'));
+  expect(shown.match(/(event|view)-\d+/g)).toEqual(['event-3', 'event-1']);
+});
+
+test('an auditor verifies the trail offline, and each event is in exactly one quarter', async () => {
+  await run(nextStep('cairn down'));
+  const exportedIds = () => readFileSync(pathOf('acme.csv'), 'utf8').match(/(event|close)-[\w-]+/g);
+  const command = nextStep('--csv');
+  expect(await run(command)).toContain('The trail is complete');
+  expect(exportedIds()).toEqual(['close-2026-q4', 'event-2']);
+  await run(command.replace(/--since (\S+) --until \S+/, '--until $1'));
+  expect(exportedIds()).toEqual(['event-1', 'event-3', 'event-4', 'event-5']);
   expect(steps).toEqual([]);
 });

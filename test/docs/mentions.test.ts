@@ -20,7 +20,6 @@ const packageSources = sourcePaths
 
 /** Names in the documentation that look like Cairn identifiers, but belong to other software. */
 const foreignNames = {
-  signUp: 'the example in docs/guides/audit-trail.md',
   'ConsensusType.State': "a field of Fabric's channel configuration",
   defaultMode: 'a field of Kubernetes',
   fsGroup: 'a field of Kubernetes',

@@ -158,7 +158,7 @@ export const elsewhere: readonly Elsewhere[] = [
   },
   {
     where: 'test/docs/audit-trail.long.test.ts',
-    commands: [/^node (app|page)\.js |^cp .*administrators\.pub|^wait \$!$/],
+    commands: [/^node app\.js |^cp .*examples\/audit-trail|^psql -f schema\.sql$|^wait \$!$/],
   },
   {
     where: 'test/docs/personal-data.long.test.ts',
