@@ -23,6 +23,10 @@
 # aggregate several orderers group by the usual cluster labels and by `ledger`, which is derived
 # from the channel id and joined in through `cairn:member`.
 #
+# They drop custom target labels, because a label such as `zone` would split a channel's quorum. A
+# dashboard filter applies to every selector, and would hide such a series. For the dashboards, the
+# `cairn:by_target:` rules therefore repeat it with the labels of each member. No alert reads them.
+#
 # Rates use a two-minute window, so that two short bursts cannot keep an alert pending for its full
 # five minutes.
 groups:
@@ -66,6 +70,11 @@ groups:
               >= bool ignoring (channel, ledger, version) group_left ()
             cairn:last_seen{channel=""}
           ) >= bool 0.5
+      - record: cairn:by_target:channel_known
+        expr: |
+          group without () (cairn:last_seen{channel!=""})
+            * on (job, namespace, cluster, channel, ledger) group_left ()
+          max by (job, namespace, cluster, channel, ledger) (cairn:channel_known)
   - name: cairn-leadership
     rules:
       # A sample is current unless a later scrape of its target has failed or omitted it, or it is
@@ -364,6 +373,79 @@ groups:
           summary: "{{ $labels.instance }} cannot decode messages from {{ $labels.peer }}"
           description: "{{ $labels.peer }} uses frame version {{ $value }}, which {{ $labels.instance }} does not support. Their releases are too far apart to run in one cluster."
           runbook_url: docs/operations/alerts.md#cairnreleasesapart
+      # The remaining rules of this group serve the dashboards' filters. They follow the alerts about
+      # outages, so that they see those alerts in the same evaluation.
+      - record: cairn:by_target:channel_unhealthy
+        expr: |
+          group without () (cairn:last_seen{channel!=""})
+            * on (job, namespace, cluster, channel, ledger) group_left ()
+          max by (job, namespace, cluster, channel, ledger) (cairn:channel_unhealthy{instance=""})
+      # Counts the alerts that may have lost the targets' labels, by the labels that the overview uses.
+      # Those are the alerts about several orderers, unless they have a target's custom labels, and the
+      # custom alerts about one orderer that have only standard labels. Other jobs' alerts are omitted.
+      - record: cairn:aggregated_alerts
+        expr: |
+          count by (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason, alertstate) (
+            (
+              (
+                ALERTS{instance="",alertname!~"Watchdog|InfoInhibitor"}
+                  unless ignoring (job, namespace, cluster, channel, ledger, instance, alertname, alertstate, severity, peer, code, reason)
+                (cairn:last_seen{channel=""} unless ignoring (job, namespace, cluster, instance) vector(1))
+              )
+                or
+              label_replace(
+                ALERTS{instance!="",alertname!~"Cairn.*"}
+                  and ignoring (job, namespace, cluster, channel, ledger, instance, alertname, alertstate, severity, peer, code, reason)
+                vector(1),
+                "alert_instance", "$1", "instance", "(.*)"
+              )
+            )
+              and on (job)
+            (cairn:last_seen{channel=""} or vector(1))
+          )
+      # A join keeps unknown labels from only one side, and the other side must be unique. Each evaluation
+      # can therefore pair a channel's targets with only one of its alerts. The lowest value goes next:
+      # a new critical alert, another new alert, and then the alert that was paired longest ago.
+      - record: cairn:alert_queue
+        expr: |
+          max by (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason) (
+            cairn:by_target:alert_paired_at
+              and on (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason)
+            cairn:aggregated_alerts
+          )
+            or
+          -group without (alertstate) (cairn:aggregated_alerts{severity="critical"})
+            or
+          0 * group without (alertstate) (cairn:aggregated_alerts)
+      # An alert without a `ledger` belongs to every channel of its name, and an alert without a known
+      # channel belongs to every orderer. A pair lasts as long as its alert.
+      - record: cairn:by_target:alert_paired_at
+        expr: |
+          time() * group without () (
+            (group without (job, namespace, cluster) (cairn:last_seen) or group without (job, namespace, cluster, ledger) (cairn:last_seen))
+              * on (channel, ledger) group_left (job, namespace, cluster, alertname, severity, alert_instance, peer, code, reason)
+            bottomk by (channel, ledger) (1, cairn:alert_queue)
+              or
+            group without (job, namespace, cluster) (cairn:last_seen{channel=""})
+              * on () group_left (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason)
+            bottomk(1, cairn:alert_queue unless on (channel) cairn:last_seen)
+          )
+            or
+          (
+            cairn:by_target:alert_paired_at
+              and on (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason)
+            cairn:aggregated_alerts
+          )
+      # The state is not part of a pair, so an alert that starts firing does not wait for its turn again.
+      - record: cairn:by_target:alerts
+        expr: |
+          group without () (
+            label_replace(cairn:by_target:alert_paired_at, "alertstate", "pending", "", "")
+              or
+            label_replace(cairn:by_target:alert_paired_at, "alertstate", "firing", "", "")
+          )
+            * on (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason, alertstate) group_left ()
+          max by (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason, alertstate) (cairn:aggregated_alerts)
   # These rules read dozens of series per channel, so they run less often than the others. The
   # overview dashboard uses their results to stay fast with many channels.
   - name: cairn-submissions

@@ -92,6 +92,25 @@ export function fillVariables(expression: string, chosen: Readonly<Record<string
   return expression.replace(/\$(\w+)/g, (text, name) => values[name] ?? text);
 }
 
+/** Adds an ad hoc filter to every selector, as Grafana does. The variables must be filled in. */
+export const withFilter = (expression: string, filter: string): string =>
+  expression.replace(/([\w:])\{/g, `$1{${filter},`);
+
+/** The queries of all panels, annotations and variables. */
+export const allQueries: readonly { readonly title: string; readonly expr: string }[] =
+  dashboards.flatMap((dashboard) =>
+    [
+      ...panelsOf(dashboard).flatMap(({ title, targets = [] }) =>
+        targets.map(({ refId, expr }) => ({ title: `${title} (${refId})`, expr })),
+      ),
+      ...(dashboard.annotations.list ?? []).map(({ expr }) => ({ title: 'annotation', expr })),
+      ...dashboard.templating.list.flatMap(({ name, definition = '' }) => {
+        const [, expr] = /^query_result\((.+)\)$/.exec(definition) ?? [];
+        return expr === undefined ? [] : [{ title: `variable ${name}`, expr }];
+      }),
+    ].map(({ title, expr }) => ({ title: `${dashboard.title}: ${title}`, expr })),
+  );
+
 export interface Rule {
   readonly record?: string;
   readonly alert?: string;

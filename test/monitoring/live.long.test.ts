@@ -1,7 +1,7 @@
 /**
  * Runs a real Prometheus against a real cluster of five. Every dashboard expression must return
  * data, the variables must list the right values, and the panels must follow a failover
- * demonstration.
+ * demonstration. A filter that matches all targets must change no result.
  *
  * Prometheus scrapes every second here, to keep the test short.
  */
@@ -10,6 +10,7 @@ import {
   findPrometheus,
   labelValues,
   queryInstant,
+  queryRange,
   type RunningPrometheus,
   startPrometheus,
 } from '@cairn/grafana';
@@ -17,7 +18,14 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { findFreePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
-import { dashboards, fillVariables, panelsOf, rules } from './dashboard-files.ts';
+import {
+  allQueries,
+  dashboards,
+  fillVariables,
+  panelsOf,
+  rules,
+  withFilter,
+} from './dashboard-files.ts';
 import { replayFailover } from './replay/failover.ts';
 
 const program = findPrometheus(process.env);
@@ -32,6 +40,36 @@ const filledIn = (expression: string): string =>
   fillVariables(expression, { channel: '.*', __rate_interval: '20s', __range: '15s' });
 
 const query = (expression: string) => queryInstant(prometheus.url, filledIn(expression));
+
+/** Evaluates every query at one instant, with and without a filter that matches all targets. */
+async function expectSameWithFilter(): Promise<void> {
+  // Scrapes and rules that are in progress can still add samples with an earlier timestamp.
+  const time = Date.now() / 1000;
+  await until(
+    'all later scrapes and rules have finished',
+    async () => {
+      const later = `min(timestamp(up)) > ${time} and min(timestamp(cairn:cutoff)) > ${time + 2} and max(cairn:seen) > ${time}`;
+      return (await query(later)).length > 0;
+    },
+    40_000,
+  );
+  const evaluate = async (expression: string) => {
+    const all = await queryRange(prometheus.url, expression, { start: time, end: time, step: 1 });
+    // The order of a sum can affect its last digits.
+    return all
+      .map(
+        ({ labels, points }) =>
+          `${JSON.stringify(labels)} ${[...points.values()][0]?.toPrecision(9)}`,
+      )
+      .sort();
+  };
+  for (const { title, expr } of allQueries) {
+    const plain = filledIn(expr);
+    expect
+      .soft(await evaluate(withFilter(plain, 'env="prod"')), title)
+      .toEqual(await evaluate(plain));
+  }
+}
 
 /** The alerts that are pending while one of five orderers is down. */
 const ofOneDown = ['CairnMembersDown', 'CairnOrdererDown'];
@@ -78,7 +116,10 @@ beforeAll(async () => {
     directory: join(cluster.directory, 'prometheus'),
     port: (await findFreePorts()).nats,
     intervalSeconds: 1,
-    orderers: cluster.names.map((name) => cluster.place(name)),
+    orderers: cluster.names.map((name, at) => ({
+      ...cluster.place(name),
+      labels: { env: 'prod', zone: `zone${at % 3}` },
+    })),
   });
   work = await keepWorking();
 }, 90_000);
@@ -104,7 +145,8 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     ),
   );
 
-  const isOfAlerts = (expression: string): boolean => /^\(\s*ALERTS/.test(expression);
+  const isOfAlerts = (expression: string): boolean =>
+    /^[(\s]*sum by \([^)]*\) \(ALERTS/.test(expression);
   /** These need an archive, PostgreSQL, an incompatible release, TLS or an access log. */
   const absentHere = [
     'cairn_archive_',
@@ -176,7 +218,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
 
   test("records all of Fabric's metric names", async () => {
     const names = rules.flatMap(({ record }) => record ?? []);
-    const ofTrouble = /^cairn:(problem|channel_(?!known))/;
+    const ofTrouble = /^cairn:(by_target:)?(problem|channel_(?!known)|\w*alert)/;
     for (const name of names.filter((each) => !ofTrouble.test(each)))
       await until(name, async () => (await query(name)).length > 0);
   });
@@ -195,6 +237,14 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     );
     expect(missing).toEqual([]);
   });
+
+  test(
+    'returns the same with and without a filter while the channels are healthy',
+    {
+      timeout: 120_000,
+    },
+    expectSameWithFilter,
+  );
 
   test('follows a stop and a restart of the leader', {
     timeout: 120_000,
@@ -245,6 +295,20 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
       'CairnPeerSilent',
     ];
     expect([...ofOneDown, ...passing]).toEqual(expect.arrayContaining(troubles));
+  });
+
+  test('returns the same with and without a filter after the channels have stopped', {
+    timeout: 180_000,
+  }, async () => {
+    for (const name of cluster.names.slice(0, 3)) await cluster.kill(name);
+    const [, critical] = expressions.find(([title]) => title.endsWith('Alerts firing'))!;
+    // CairnChannelUnavailable and CairnNoLeader fire for each of the two channels.
+    await until(
+      'the filtered overview counts four critical alerts',
+      async () => ((await query(withFilter(filledIn(critical), 'env="prod"')))[0]?.value ?? 0) >= 4,
+      120_000,
+    );
+    await expectSameWithFilter();
   });
 
   /** Returns the rows of the overview's alert table while one member is down. */

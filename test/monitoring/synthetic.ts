@@ -41,6 +41,9 @@ export interface Monitor {
   /** False under federation, and across a restart of Prometheus. */
   readonly marksStale: boolean;
   readonly job?: string;
+  readonly ledger?: string;
+  /** Returns an orderer's custom target labels, each followed by a comma. */
+  readonly labelsOf?: (self: number) => string;
 }
 
 export interface InputSeries {
@@ -74,7 +77,7 @@ function healthAt(self: number, state: State) {
 }
 
 /** The values of one scrape. A label follows the metric's name after a space. */
-function scrapeOf(self: number, state: State): Record<string, number> {
+function scrapeOf(self: number, state: State, ledger: string): Record<string, number> {
   const { down = [], offline = [], unscraped = [], unlisted = [], left = [] } = state;
   if (unlisted.includes(self)) return {};
   if (down.includes(self) || unscraped.includes(self)) return { up: 0 };
@@ -90,7 +93,7 @@ function scrapeOf(self: number, state: State): Record<string, number> {
     return { ...ofProcess, [`cairn_channel_health ${channel}`]: verdicts.indexOf('unknown') };
   if (state.removed?.includes(self)) {
     const copy = {
-      [`cairn_channel_info ${channel}ledger="a"`]: 1,
+      [`cairn_channel_info ${channel}ledger="${ledger}"`]: 1,
       [`cairn_raft_cluster_size ${channel}`]: 0,
     };
     return { ...ofProcess, ...copy, [`cairn_raft_leader_id ${channel}`]: 0 };
@@ -100,7 +103,7 @@ function scrapeOf(self: number, state: State): Record<string, number> {
     state,
   );
   const ofChannel: (readonly [name: string, value: number | null, labels?: string])[] = [
-    ['cairn_channel_info', 1, 'ledger="a"'],
+    ['cairn_channel_info', 1, `ledger="${ledger}"`],
     ['cairn_channel_relation', 1],
     ['cairn_channel_status', 1],
     ['cairn_ledger_height', 7],
@@ -132,17 +135,17 @@ function scrapeOf(self: number, state: State): Record<string, number> {
 
 /** Each phase's first scrape is at its start. */
 export function seriesOf(phases: readonly Phase[], monitor: Monitor): InputSeries[] {
-  const { intervalSeconds, marksStale, job = 'cairn' } = monitor;
+  const { intervalSeconds, marksStale, job = 'cairn', ledger = 'a', labelsOf = () => '' } = monitor;
   const states = phases
     .flatMap(([seconds, state]) => Array<State>(seconds).fill(state))
     .filter((_, second) => second % intervalSeconds === 0);
   return ALL.flatMap((self) => {
-    const scrapes = states.map((state) => scrapeOf(self, state));
+    const scrapes = states.map((state) => scrapeOf(self, state, ledger));
     return [...new Set(scrapes.flatMap(Object.keys))].map((key) => {
       const [name, labels = ''] = key.split(' ');
       const gapAt = (at: number) => (marksStale && key in (scrapes[at - 1] ?? {}) ? 'stale' : '_');
       return {
-        series: `${name}{job="${job}",instance="${nameOf(self)}",${labels}}`,
+        series: `${name}{job="${job}",instance="${nameOf(self)}",${labelsOf(self)}${labels}}`,
         values: scrapes.map((scrape, at) => scrape[key] ?? gapAt(at)).join(' '),
       };
     });
@@ -187,15 +190,18 @@ interface Evaluation {
   readonly intervalSeconds: number;
   /** The rules' interval, which is `intervalSeconds` by default. Null loads no rules. */
   readonly rulesSeconds?: number | null;
+  /** The paths of rule files to load in addition to `alerts.rules.yml`. */
+  readonly moreRuleFiles?: readonly string[];
 }
 
 export async function check(
   series: readonly InputSeries[],
-  { intervalSeconds, rulesSeconds = intervalSeconds }: Evaluation,
+  { intervalSeconds, rulesSeconds = intervalSeconds, moreRuleFiles = [] }: Evaluation,
   checks: readonly Check[],
 ): Promise<void> {
   const file = {
-    rule_files: rulesSeconds === null ? [] : [join(prometheusFolder, 'alerts.rules.yml')],
+    rule_files:
+      rulesSeconds === null ? [] : [join(prometheusFolder, 'alerts.rules.yml'), ...moreRuleFiles],
     evaluation_interval: `${rulesSeconds ?? intervalSeconds}s`,
     // Without an order, promtool could evaluate the groups differently in each run.
     group_eval_order: ['cairn-memory', 'cairn-leadership'],

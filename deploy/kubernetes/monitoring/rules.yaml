@@ -40,6 +40,11 @@ spec:
                 >= bool ignoring (channel, ledger, version) group_left ()
               cairn:last_seen{channel=""}
             ) >= bool 0.5
+        - record: cairn:by_target:channel_known
+          expr: |
+            group without () (cairn:last_seen{channel!=""})
+              * on (job, namespace, cluster, channel, ledger) group_left ()
+            max by (job, namespace, cluster, channel, ledger) (cairn:channel_known)
     - name: cairn-leadership
       rules:
         - record: cairn:cutoff
@@ -302,6 +307,68 @@ spec:
             summary: "{{ $labels.instance }} cannot decode messages from {{ $labels.peer }}"
             description: "{{ $labels.peer }} uses frame version {{ $value }}, which {{ $labels.instance }} does not support. Their releases are too far apart to run in one cluster."
             runbook_url: docs/operations/alerts.md#cairnreleasesapart
+        - record: cairn:by_target:channel_unhealthy
+          expr: |
+            group without () (cairn:last_seen{channel!=""})
+              * on (job, namespace, cluster, channel, ledger) group_left ()
+            max by (job, namespace, cluster, channel, ledger) (cairn:channel_unhealthy{instance=""})
+        - record: cairn:aggregated_alerts
+          expr: |
+            count by (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason, alertstate) (
+              (
+                (
+                  ALERTS{instance="",alertname!~"Watchdog|InfoInhibitor"}
+                    unless ignoring (job, namespace, cluster, channel, ledger, instance, alertname, alertstate, severity, peer, code, reason)
+                  (cairn:last_seen{channel=""} unless ignoring (job, namespace, cluster, instance) vector(1))
+                )
+                  or
+                label_replace(
+                  ALERTS{instance!="",alertname!~"Cairn.*"}
+                    and ignoring (job, namespace, cluster, channel, ledger, instance, alertname, alertstate, severity, peer, code, reason)
+                  vector(1),
+                  "alert_instance", "$1", "instance", "(.*)"
+                )
+              )
+                and on (job)
+              (cairn:last_seen{channel=""} or vector(1))
+            )
+        - record: cairn:alert_queue
+          expr: |
+            max by (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason) (
+              cairn:by_target:alert_paired_at
+                and on (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason)
+              cairn:aggregated_alerts
+            )
+              or
+            -group without (alertstate) (cairn:aggregated_alerts{severity="critical"})
+              or
+            0 * group without (alertstate) (cairn:aggregated_alerts)
+        - record: cairn:by_target:alert_paired_at
+          expr: |
+            time() * group without () (
+              (group without (job, namespace, cluster) (cairn:last_seen) or group without (job, namespace, cluster, ledger) (cairn:last_seen))
+                * on (channel, ledger) group_left (job, namespace, cluster, alertname, severity, alert_instance, peer, code, reason)
+              bottomk by (channel, ledger) (1, cairn:alert_queue)
+                or
+              group without (job, namespace, cluster) (cairn:last_seen{channel=""})
+                * on () group_left (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason)
+              bottomk(1, cairn:alert_queue unless on (channel) cairn:last_seen)
+            )
+              or
+            (
+              cairn:by_target:alert_paired_at
+                and on (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason)
+              cairn:aggregated_alerts
+            )
+        - record: cairn:by_target:alerts
+          expr: |
+            group without () (
+              label_replace(cairn:by_target:alert_paired_at, "alertstate", "pending", "", "")
+                or
+              label_replace(cairn:by_target:alert_paired_at, "alertstate", "firing", "", "")
+            )
+              * on (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason, alertstate) group_left ()
+            max by (job, namespace, cluster, channel, ledger, alertname, severity, alert_instance, peer, code, reason, alertstate) (cairn:aggregated_alerts)
     - name: cairn-submissions
       interval: 15s
       rules:

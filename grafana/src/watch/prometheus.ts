@@ -14,6 +14,8 @@ export interface WatchedOrderer {
   readonly name: string;
   /** The URL of the operations listener. */
   readonly operations: string;
+  /** Further labels for the scrape target. */
+  readonly labels?: Readonly<Record<string, string>>;
 }
 
 export interface PrometheusOptions {
@@ -72,9 +74,9 @@ function prepare({ directory, intervalSeconds, orderers, settings = '' }: Promet
   for (const name of readdirSync(deployFolder).filter((file) => file.endsWith('.rules.yml'))) {
     copyFileSync(join(deployFolder, name), join(directory, name));
   }
-  const targets = orderers.map(({ name, operations }) => ({
+  const targets = orderers.map(({ name, operations, labels }) => ({
     targets: [new URL(operations).host],
-    labels: { instance: name },
+    labels: { ...labels, instance: name },
   }));
   writeFileSync(join(directory, 'targets', 'cairn.json'), `${JSON.stringify(targets, null, 2)}\n`);
 }
