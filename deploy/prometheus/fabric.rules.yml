@@ -1,6 +1,6 @@
 # Records Cairn's metrics under the names that Hyperledger Fabric's orderer uses, so that existing
 # queries, dashboards and alerts work unchanged. Only equivalent metrics are mapped.
-# docs/operations/monitoring.md lists the differences and omissions.
+# docs/reference/metrics.md lists the differences and omissions.
 #
 # Fabric adapters (docs/guides/fabric.md) export transaction and block counts under these names
 # themselves. To avoid double counting, the rules exclude channels that have

@@ -5,6 +5,9 @@
  * Without Grafana, it serves previews of the dashboards. Set PROMETHEUS_BIN or GRAFANA_BIN if a
  * program is not on the PATH.
  *
+ * Both servers listen on 127.0.0.1, and keep their state in the cluster directory. Grafana is
+ * read-only, and may download its Prometheus plugin on the first run.
+ *
  *   --dir <path>      the cluster directory (default: CAIRN_DIR or ./.cairn)
  *   --port <number>   the Prometheus port on 127.0.0.1 (default: 9090 if it is free; 0: any port)
  *   --replay          stop, kill and restart leaders, check every log line and query, and exit;
