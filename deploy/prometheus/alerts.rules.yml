@@ -161,7 +161,8 @@ groups:
           0 * (cairn:channel_unavailable > 0)
       # The channel is unavailable now, or was for 12 of the last 24 steps of 5 s. Neither a single
       # evaluation nor a single scrape, which may have caught an election, can fire the alert. The
-      # delay is shorter than that of CairnNoLeader, which this alert inhibits.
+      # delay is shorter than that of CairnNoLeader, which this alert inhibits. Both alerts end about
+      # a minute after a long outage.
       - alert: CairnChannelUnavailable
         expr: |
           cairn:channel_unavailable > 0
@@ -234,7 +235,8 @@ groups:
       # The number of members that are missing from a channel with a leader. The leader's own count
       # takes precedence over the report that its followers relay. That count omits members that have
       # yet to regain their votes after a recovery, so the first branch finds them in the leader's
-      # verdict, which a missing learner does not affect.
+      # verdict, which a missing learner does not affect. If the leader is not scraped, the count
+      # includes learners, and members that have lost a route to another member.
       - record: cairn:channel_members_missing
         expr: |
           max by (job, namespace, cluster, channel, ledger) (
@@ -461,7 +463,8 @@ groups:
           )
       # Failures must outnumber the commits, duplicates and conflicts. Every member counts the commits,
       # so the result is also right if only a follower is scraped. The minimum of five failures in the
-      # window ignores stray requests to an idle channel.
+      # window ignores stray requests to an idle channel. Each failed retry counts, and so does
+      # OUTCOME_UNKNOWN, although such a transaction may still be committed.
       - alert: CairnSubmissionsFailing
         expr: |
           sum by (job, namespace, cluster, channel, ledger) (cairn:submit_failures:rate2m * ignoring (ledger) group_left (ledger) cairn:member)

@@ -1,5 +1,33 @@
 /** The handwritten sections of `docs/reference/metrics.md`, which follow the tables of metrics. */
 
+export const valueNotes = `
+## Dropped messages
+
+The \`reason\` label of \`cairn_transport_dropped_total\` has these values:
+
+| Reason | Cause |
+|---|---|
+| \`disconnected\` | The orderer has [no connection to NATS](../operations/alerts.md#cairnnatsdisconnected). |
+| \`outboundFull\` | The orderer is sending faster than NATS or the network can accept. |
+| \`tooLarge\`, \`incompleteFrame\` | The NATS server's \`max_payload\` is too small, or fragments of large frames are being lost. |
+| \`notMember\`, \`unknownChannel\`, \`otherChannel\` | The sender is not a node of the channel. It has a different genesis block, or belongs to another cluster that uses the same prefix. If it is a former member, [delete its copy of the channel](../operations/maintain.md#delete-a-copy-of-a-channel). |
+| \`ownName\`, \`otherReceiver\` | Another process is using this orderer's name, or the NATS server's subject mappings are wrong. |
+| \`badCode\`, \`repeated\`, \`unproven\` | The messages [failed authentication](../operations/alerts.md#cairnforgedmessages). A few are normal after a start. |
+| \`unexplainedTerm\`, \`badNumber\`, \`beyondLog\`, \`kindNotInUse\` | A member is sending values that a correct orderer never sends. Its login is stolen, its memory is corrupted, or a clock is wrong by years. |
+| \`badSeal\`, \`badSubject\`, \`badField\`, \`checksum\`, \`frameTooLarge\`, \`trailingBytes\`, \`truncated\`, \`unknownFlags\`, \`unsafeInteger\` | Frames between orderers are corrupted, or another process is publishing with an orderer's login. |
+| \`unknownMember\` | This orderer tried to send a message to a node that it does not know. |
+| \`badReply\`, \`longHeaders\`, \`longRequest\` | A client is sending malformed requests. The NATS monitoring endpoint \`/connz?sort=msgs_from\` shows which connection publishes the most. |
+| \`unexpectedReply\` | Replies are arriving after their requests timed out, or a client is publishing to an orderer's inbox, which the NATS permissions should forbid. |
+| \`unknownVersion\`, \`unknownKind\` | The sender runs an incompatible release. Only [consecutive releases](../operations/upgrade.md) can run in the same cluster. |
+| \`handlerFailed\` | This is a bug. Report it with the log line that contains \`"code":"INTERNAL"\`. |
+
+## Disk reserve
+
+When free space falls below \`limits.diskReserveBytes\`, \`cairn_store_disk_room_bytes\` is 0, and the orderer gives up leadership.
+If a majority of the voters is below the reserve, the channel rejects submissions with \`DISK_FULL\` but still serves blocks. Below
+half the reserve, the orderer stops participating in its channels. Each state ends when the free space is 25% above its threshold.
+`;
+
 export const queryNotes = `
 ## Example queries
 

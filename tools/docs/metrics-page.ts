@@ -2,7 +2,7 @@
 
 import { metricNames, metricTable, metricType } from '@cairn/orderer/metrics';
 import { postgresMetrics } from '@cairn/postgres';
-import { queryNotes } from './metrics-notes.ts';
+import { queryNotes, valueNotes } from './metrics-notes.ts';
 
 const introduction = `# Metrics
 
@@ -32,7 +32,7 @@ const partTitles: Readonly<Record<string, string>> = {
 
 export function metricsPage(): string {
   const sections = Object.entries(partTitles).map(([part, title]) => sectionOf(part, title));
-  return [introduction, ...sections, ofPostgres(), queryNotes].join('');
+  return [introduction, ...sections, ofPostgres(), valueNotes, queryNotes].join('');
 }
 
 const head = '| Metric | Type | Labels | Description |\n|---|---|---|---|\n';
