@@ -231,7 +231,7 @@ export interface FollowOptions {
   /** Ends the iteration by throwing the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Called with false and the reason when the connection or the orderer is lost, and with true when
+   * Called with false and each new reason why the stream is waiting, and then with true when
    * blocks can be received again. `follow` resumes automatically and skips no blocks.
    */
   readonly onConnectionChange?: ConnectionListener | undefined;

@@ -3,7 +3,14 @@ import { toHex } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { subjectsOf } from '@cairn/transport';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import type { AtomicOptions, ChannelClient, Client, FollowOptions } from '../src/index.ts';
+import {
+  type AtomicOptions,
+  CairnError,
+  type ChannelClient,
+  type Client,
+  type FollowOptions,
+  isReceipt,
+} from '../src/index.ts';
 import { CHANNEL, sampleChannel } from './support/sample-channel.ts';
 import { serveDeliver } from './support/scripted-deliver.ts';
 import {
@@ -346,4 +353,76 @@ describe('while only a non-member is up', () => {
     await endOutage();
     expect(current).toMatchObject({ value: { value: { number: 2 } } });
   });
+});
+
+describe.each(['DISCONNECTED', 'NOT_AUTHENTICATED'])('the cause %s', (cause) => {
+  const timeoutMs = 5_000;
+  const options = { id: 'a', timeoutMs };
+  const item = { id: 'a', payload: 'x' };
+  const author = nodeCrypto.createSigner(new Uint8Array(32).fill(1));
+
+  test.each<[string, (channel: ChannelClient, client: Client) => Promise<unknown>]>([
+    ['submit', (channel) => channel.submit('x', options)],
+    ['submit without an id', (channel) => channel.submit('x', { timeoutMs })],
+    ['a signed submit', (channel) => channel.submit('x', { ...options, author })],
+    ['submitAtomic', (channel) => channel.submitAtomic([item], { timeoutMs })],
+    [
+      'submitMany',
+      async (channel) => {
+        const [first] = await channel.submitMany([item], { timeoutMs });
+        if (!isReceipt(first!.outcome)) throw new CairnError(first!.outcome);
+      },
+    ],
+    ['append', (channel) => channel.key('k').append('{"eventId":"a"}', { after: 0, timeoutMs })],
+    ['update', (channel) => channel.update({ ...options, keys: ['k'] }, () => ({ payload: 'x' }))],
+    ['newest', (channel) => channel.key('k').newest({ timeoutMs })],
+    ['height', (channel) => channel.height({ timeoutMs })],
+    ['block', (channel) => channel.block(1, { timeoutMs })],
+    ['lookup', (channel) => channel.lookup('a', { timeoutMs })],
+    ['prove', (channel) => channel.prove('a', { timeoutMs })],
+    ['blocks', (channel) => channel.blocks({ stallTimeoutMs: timeoutMs }).next()],
+    ['channelStatus', (_, client) => client.channelStatus(CHANNEL, { timeoutMs })],
+    ['listChannels', (_, client) => client.listChannels({ timeoutMs })],
+  ])('is in the error of %s, and in its JSON', async (_, call) => {
+    const { world, channel } = startOutage();
+    world.clientBus.disconnect();
+    const outcome = observe(call(channel, world.client));
+    await world.time.pass(timeoutMs - 1);
+    world.clientBus.disconnect({ isLoginRejected: cause === 'NOT_AUTHENTICATED' });
+    await world.time.pass(RECOVERY_MS);
+    const error = outcome.error as CairnError;
+    const { code, refusal, cause: logged = code } = JSON.parse(JSON.stringify(error));
+    const thrown = ((error.cause ?? error) as CairnError).code;
+    expect([thrown, logged, refusal.error.cause ?? code]).toEqual([cause, cause, cause]);
+    expect(error.retryable).toBe(true);
+  });
+});
+
+test('the listener of a stream receives each new reason, also before the first block', async () => {
+  const { world, channel, endOutage } = startOutage();
+  const reasons: unknown[] = [];
+  const onConnectionChange: FollowOptions['onConnectionChange'] = (connected, reason) =>
+    reasons.push(reason?.code ?? connected);
+  observe(channel.follow({ from: 'oldest', waitForOrderers: true, onConnectionChange }).next());
+  await world.time.pass(OUTAGE_MS);
+  for (const isLoginRejected of [false, true]) {
+    world.clientBus.disconnect({ isLoginRejected });
+    await world.time.pass(OUTAGE_MS);
+  }
+  world.clientBus.reconnect();
+  await endOutage();
+  expect(reasons).toEqual(['NO_ANSWER', 'DISCONNECTED', 'NOT_AUTHENTICATED', true]);
+});
+
+test('a submission that expires in the queue has the cause that holds up the queue', async () => {
+  const { world, channel } = startOutage();
+  serveInfo(world);
+  const payload = new Uint8Array(200_000);
+  for (let count = 0; count < 100; count++) observe(channel.submit(payload, { timeoutMs: 60_000 }));
+  const outcomes = ['a', undefined].map((id) => observe(channel.submit('x', { id })));
+  await world.time.pass(RECOVERY_MS);
+  expect(outcomes).toMatchObject([
+    { error: { code: 'OUTCOME_UNKNOWN', cause: { code: 'NO_LEADER' } } },
+    { error: { code: 'DEADLINE_PASSED', cause: { code: 'NO_LEADER' } } },
+  ]);
 });

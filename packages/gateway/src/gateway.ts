@@ -48,6 +48,7 @@ import {
 } from './channels.ts';
 import { checkIgnoredInput, IGNORED_PARAMETERS_HEADER } from './compat/ignored-input.ts';
 import { consolePaths, serveConsole } from './console.ts';
+import { disconnection } from './disconnection.ts';
 import { MethodRouter } from './method-router.ts';
 import { openapiOf } from './openapi.ts';
 import { soleValueOf } from './requests/parameters.ts';
@@ -369,11 +370,7 @@ function internalError(log: Log, { stack, message }: Error): Response {
 
 /** If the caller chose the id, the outcome is unknown: an earlier attempt may have committed. */
 function disconnected(route: Route, context: RouteContext, request: RouteRequest): Rejection {
-  // The bus's own explanation contains addresses and paths, which are not meant for callers.
-  const message = context.isLoginRejected()
-    ? "NATS refuses this gateway's login. Try another gateway, or check this gateway's credentials."
-    : undefined;
-  const rejected = rejection('DISCONNECTED', { message });
+  const rejected = disconnection(context.isLoginRejected());
   const key = route.transactionIdOf?.(request);
   // The ids of an atomic batch are in its body, which has not been read.
   const hasChosenId = key !== undefined || route === atomicRoute;

@@ -197,7 +197,8 @@ test('without a NATS connection, every route responds with 503 immediately', asy
 test('a refused NATS login is reported to callers', async () => {
   served.broker.stop();
   Object.assign(served.bus, { isLoginRejected: true });
-  const json = { error: { message: expect.stringContaining("refuses this gateway's login") } };
+  const message = expect.stringContaining("refuses this gateway's login");
+  const json = { error: { cause: 'NOT_AUTHENTICATED', retryable: true, message } };
   expect([await get(`/${channel}`), await submit(100)]).toMatchObject([{ json }, { json }]);
 });
 

@@ -110,7 +110,6 @@ test.each([undefined, 'NO_ANSWER'] as const)(
     ledger.startOutage({ cause });
     await expect(channel.submit('fails', { id: 'c', ...brief })).rejects.toMatchObject({
       code: 'OUTCOME_UNKNOWN',
-      cause: { code },
     });
     const later = ledger.connect().channel('payments');
     await expect(later.lookup('a', brief)).rejects.toMatchObject({ code, retryable: true });

@@ -3,7 +3,7 @@ import { type Bus, CairnError, cairnError, type Subjects } from '@cairn/transpor
 import type { Deadline } from '../call/deadline.ts';
 import { throwIfAborted, untilDoneOrAborted } from '../call/signals.ts';
 import { backoffMs } from '../retry/backoff.ts';
-import { notConnected, type RequestPorts } from '../retry/retry.ts';
+import type { RequestPorts } from '../retry/retry.ts';
 import type { AdministrationPorts } from './requests.ts';
 import type { SurveyPorts } from './survey.ts';
 
@@ -26,11 +26,12 @@ export async function retryAttempts<T>(
   const throwIfEnded = (): void => {
     throwIfAborted(closed);
     throwIfAborted(deadline.signal);
-    if (deadline.hasExpired()) throw failure;
+    if (!deadline.hasExpired()) return;
+    throw connection.connected ? failure : new CairnError(connection.disconnection);
   };
   const requireConnectionSince = (reconnects: number): void => {
     if (connection.connected && connection.reconnects === reconnects) return;
-    throw new CairnError(notConnected(connection));
+    throw new CairnError(connection.disconnection);
   };
   const request: Bus['request'] = (...parameters) => {
     throwIfEnded();

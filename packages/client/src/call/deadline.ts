@@ -1,6 +1,6 @@
 /** Applies the caller's `timeoutMs` and `signal` to calls that take more than one request. */
 import type { Clock } from '@cairn/platform/clock';
-import { cairnError, type Rejection } from '@cairn/transport';
+import { CairnError, cairnError, type Rejection } from '@cairn/transport';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { BlockOptions, ReadOptions } from '../options.ts';
 import { onAbort, reasonOf } from './signals.ts';
@@ -10,7 +10,7 @@ const GRACE_MS = 100;
 
 export interface DeadlinePorts {
   readonly clock: Clock;
-  readonly connection?: { readonly connected: boolean; readonly disconnectReason: string };
+  readonly connection?: { readonly connected: boolean; readonly disconnection: Rejection };
   /** The timeout of a call that does not specify one. */
   readonly timeoutMs?: number | undefined;
 }
@@ -156,9 +156,8 @@ export class Deadline {
       const abort = () => fail(reasonOf(signal!));
       const expire = () => {
         const { connection } = this.#ports;
-        const message =
-          connection?.connected === false ? connection.disconnectReason : TIMED_OUT_MESSAGE;
-        fail(cairnError('NO_ANSWER', { message }));
+        if (connection?.connected === false) fail(new CairnError(connection.disconnection));
+        else fail(cairnError('NO_ANSWER', { message: TIMED_OUT_MESSAGE }));
       };
       const timer = hasTimeout
         ? this.#ports.clock.after(this.remainingMs() + GRACE_MS, expire)

@@ -297,7 +297,7 @@ class PendingRequest<T> {
       case 'noResponders':
         return isDetour ? this.#leaveDetour(attempt) : this.#explainNoResponders();
       case 'disconnected':
-        return this.#failed(notConnected(this.#ports.connection));
+        return this.#failed(this.#ports.connection.disconnection);
       case 'timeout':
         return this.#open.size === 0 ? this.#hedge() : undefined;
       default:
@@ -435,7 +435,7 @@ class PendingRequest<T> {
   #explainFailure(isShed = this.#wasStarved): CairnError {
     const { connection } = this.#ports;
     const { pin, subject } = this.#request;
-    if (!connection.connected) return new CairnError(notConnected(connection));
+    if (!connection.connected) return new CairnError(connection.disconnection);
     if (isShed && this.#failure === null) return shedError(pin.channel, 'reads');
     const message = `No reply arrived on ${subject} in time. Retry; if it persists, see \`cairn status\`.`;
     const why = this.#failure ?? rejection('NO_ANSWER', { message });
@@ -532,9 +532,6 @@ function explainUnexpectedReply(pin: ChannelPin, found: Rejection): Rejection {
     ? pin.mismatch(channelId).refusal
     : rejection('BAD_REPLY', { channel: pin.channel });
 }
-
-export const notConnected = ({ disconnectReason }: Connection): Rejection =>
-  rejection('DISCONNECTED', { message: disconnectReason });
 
 function requestTooLarge({ length }: Uint8Array, { payloadBytesMax }: Bus): CairnError {
   const message = `The request has ${length} bytes, but the max_payload of this NATS server is ${payloadBytesMax}. Check the arguments of the call.`;

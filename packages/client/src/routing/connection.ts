@@ -5,7 +5,7 @@
 
 import { getOrCreate } from '@cairn/platform';
 import type { Cancellable, Clock } from '@cairn/platform/clock';
-import type { Bus, ErrorCode } from '@cairn/transport';
+import { type Bus, type ErrorCode, type Rejection, rejection } from '@cairn/transport';
 import type { ChannelPin } from '../pin.ts';
 import { SharedQuery } from '../shared-query.ts';
 import { afterQueuedMessages } from './discovery.ts';
@@ -43,10 +43,15 @@ export class Connection {
     return this.#bus.connected;
   }
 
-  /** The error message while disconnected. It includes the cause, such as a revoked login. */
-  get disconnectReason(): string {
-    const cause = this.#bus.problem ?? 'Check the server.';
-    return `There is no connection to NATS. ${cause} The client reconnects automatically.`;
+  /**
+   * The error of every call while disconnected. It is retryable even if the login is rejected,
+   * because an operator may restore the login, and another server may accept it.
+   */
+  get disconnection(): Rejection {
+    const { problem, isLoginRejected } = this.#bus;
+    const message = `There is no connection to NATS. ${problem ?? 'Check the server.'} The client reconnects automatically.`;
+    const cause = isLoginRejected === true ? 'NOT_AUTHENTICATED' : undefined;
+    return rejection('DISCONNECTED', { message, cause });
   }
 
   /** Calls back immediately if connected, and otherwise after the next reconnect. */

@@ -21,6 +21,7 @@ import { findLast } from '../search.ts';
 import { hasCode, isAlarm } from '../verify/fork-error.ts';
 import { nullIfMissing } from '../verify/tree-source.ts';
 import type { LiveStream } from './live-stream.ts';
+import { OutageReporter } from './outage-reporter.ts';
 import { type Check, type StreamRange, streamBlocks } from './stream.ts';
 
 interface Extent extends Awaited<ReturnType<ChannelReader['extent']>> {
@@ -110,14 +111,16 @@ export class ChannelStreams {
   async readForStart<T>(range: StreamRange, read: (isRepeated: boolean) => Promise<T>): Promise<T> {
     const { waitForOrderers, onConnectionChange, signal } = range;
     const { budget, random } = this.ports;
+    const outage = new OutageReporter(onConnectionChange);
     for (let failures = 0; ; ) {
       try {
         const result = await read(failures > 0);
-        if (failures > 0) onConnectionChange?.(true, null);
+        outage.end();
         return result;
       } catch (error) {
         if (waitForOrderers !== true || signal.aborted || !isOutage(error)) throw error;
-        if (++failures === 1) onConnectionChange?.(false, error);
+        failures++;
+        outage.report(error.refusal);
       }
       const delayMs = backoffMs(random, failures, null);
       await untilDoneOrAborted([signal], (done) => budget.after(this.#pin.channel, delayMs, done));

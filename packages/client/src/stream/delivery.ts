@@ -26,7 +26,7 @@ import {
 } from '@cairn/transport';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
-import { notConnected, type RequestPorts } from '../retry/retry.ts';
+import type { RequestPorts } from '../retry/retry.ts';
 import { probe, STALE_READ_HEADERS } from '../routing/discovery.ts';
 import { checkRemoval } from '../routing/removal.ts';
 import type { ProbedStream, SenderProbes } from '../routing/sender-probes.ts';
@@ -123,7 +123,7 @@ export class Delivery {
     const reply = bus.createInbox();
     this.#subscription = bus.subscribe(reply, (message) => this.#received(message));
     this.#watch = connection.onChange((connected) => {
-      if (!connected) this.close(notConnected(connection));
+      if (!connected) this.close(connection.disconnection);
     });
     const body = { start, ...(stop !== null && { stop }), content };
     const headers = {

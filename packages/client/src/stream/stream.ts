@@ -7,7 +7,7 @@
  */
 import type { HeaderJson } from '@cairn/ledger';
 import type { Cancellable } from '@cairn/platform/clock';
-import { CairnError, cairnError, type Rejection } from '@cairn/transport';
+import { CairnError, type Rejection } from '@cairn/transport';
 import { Deadline } from '../call/deadline.ts';
 import { onAbort, untilDoneOrAborted } from '../call/signals.ts';
 import { MISMATCHED_REPLIES_MAX } from '../limits.ts';
@@ -15,9 +15,10 @@ import type { FollowOptions, Place } from '../options.ts';
 import { isMismatch } from '../pin.ts';
 import { backoffMs } from '../retry/backoff.ts';
 import { HeightCheck } from '../retry/height-check.ts';
-import { notConnected, type RequestPorts } from '../retry/retry.ts';
+import type { RequestPorts } from '../retry/retry.ts';
 import { interrupted, noReply } from './delivery.ts';
 import { Cursor, type LiveStream } from './live-stream.ts';
+import { OutageReporter } from './outage-reporter.ts';
 
 export interface StreamRange
   extends Pick<FollowOptions, 'kind' | 'onConnectionChange' | 'waitForOrderers'> {
@@ -54,8 +55,7 @@ interface Progress {
   atMs: number;
   /** The number of streams that have failed since the last block. */
   failures: number;
-  /** The connection state that was last reported to the application. */
-  connected: boolean;
+  readonly outage: OutageReporter;
 }
 
 export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
@@ -66,7 +66,8 @@ export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
   const { ports, pin } = shared;
   const { budget, clock, connection, random } = ports;
   const { from, to, stallTimeoutMs, signal, onConnectionChange } = options;
-  const progress = { next: from, atMs: clock.monotonicMs(), failures: 0, connected: true };
+  const outage = new OutageReporter(onConnectionChange);
+  const progress = { next: from, atMs: clock.monotonicMs(), failures: 0, outage };
   let mismatches = 0;
   while (to === null || progress.next <= to) {
     await waitForConnection(ports, options, progress);
@@ -82,8 +83,7 @@ export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
     const hasStalled = clock.monotonicMs() - progress.atMs >= (stallTimeoutMs ?? Infinity);
     if (!isTransient || mismatches >= MISMATCHED_REPLIES_MAX || hasStalled)
       throw new CairnError(why);
-    if (progress.connected) onConnectionChange?.(false, new CairnError(why));
-    progress.connected = false;
+    outage.report(why);
     ports.calls.retries++;
     // Retry the first interruption immediately, because another orderer can take over.
     if (++progress.failures === 1) continue;
@@ -99,22 +99,14 @@ export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
  */
 async function waitForConnection(
   ports: RequestPorts,
-  { stallTimeoutMs, signal, onConnectionChange }: StreamOptions,
+  { stallTimeoutMs, signal }: StreamOptions,
   progress: Progress,
 ): Promise<void> {
-  const { bus, clock, connection } = ports;
+  const { clock, connection } = ports;
   const stall = Deadline.perCall(ports, { timeoutMs: stallTimeoutMs ?? Number.POSITIVE_INFINITY });
-  let isReported = false;
   while (!connection.connected && !signal.aborted) {
-    if (stall.hasExpired()) throw new CairnError(notConnected(connection));
-    if (bus.isLoginRejected === true && !isReported) {
-      isReported = true;
-      progress.connected = false;
-      onConnectionChange?.(
-        false,
-        cairnError('NOT_AUTHENTICATED', { message: connection.disconnectReason }),
-      );
-    }
+    if (stall.hasExpired()) throw new CairnError(connection.disconnection);
+    progress.outage.report(connection.disconnection);
     let timer: Cancellable | undefined;
     let waiting: Cancellable | undefined;
     await untilDoneOrAborted([signal], (done) => {
@@ -130,7 +122,7 @@ async function waitForConnection(
 /** Returns the reason for an interruption, or null if the range is complete or the consumer lagged. */
 async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
   shared: LiveStream,
-  { to, kind, stallTimeoutMs, signal, onConnectionChange }: StreamOptions,
+  { to, kind, stallTimeoutMs, signal }: StreamOptions,
   progress: Progress,
   check: Check<T>,
 ): AsyncGenerator<T, Rejection | null, undefined> {
@@ -144,11 +136,8 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
         : nextInTime(shared, cursor, progress.next, stallTimeoutMs));
       signal.throwIfAborted();
       if (arrival.kind === 'end') return arrival.why;
-      if (!progress.connected) {
-        progress.connected = true;
-        budget.reward();
-        onConnectionChange?.(true, null);
-      }
+      if (progress.outage.isWaiting) budget.reward();
+      progress.outage.end();
       if (arrival.kind === 'served') continue;
       for (const bytes of arrival.blocks.slice(progress.next - arrival.number)) {
         if (to !== null && progress.next > to) break;

@@ -9,7 +9,7 @@
  *
  *   id source    last known state                        outcome
  *   -----------  --------------------------------------  -------------------------------
- *   any          an attempt may be in a block            OUTCOME_UNKNOWN
+ *   any          an attempt may be in a block            OUTCOME_UNKNOWN with a `cause`
  *   generated    anything else                           that rejection (not in a block)
  *   application  the leader rejected this id             that rejection (not in a block)
  *   application  other, e.g. no leader or a full queue   OUTCOME_UNKNOWN with a `cause`
@@ -22,7 +22,8 @@ import { encodedTransactionBytes, TRANSACTION_PREFIX_BYTES } from '@cairn/ledger
 import {
   BATCH_HEAD_BYTES,
   CairnError,
-  cairnError,
+  causeOf,
+  type ErrorCode,
   type HeaderRecord,
   isErrorCode,
   libraryAdvice,
@@ -31,7 +32,6 @@ import {
   rejection,
   unknownBecauseOf,
 } from '@cairn/transport';
-import { wasShed } from '../call/shed-error.ts';
 import { withBlockTime } from './timed-receipt.ts';
 import type { ForwardedTrace } from './traces.ts';
 
@@ -179,19 +179,19 @@ export function toReportedOutcome(
 }
 
 /**
- * Creates the error for a submission that has no receipt. If the outcome is unknown, `cause` gives
- * the reason: the cause in the rejection, the last attempt's error, or `NO_ANSWER` if no reply
- * arrived.
+ * Creates the error for a submission that has no receipt. If the last attempt explains an unknown
+ * outcome, the error's `cause` has the details of that attempt.
  */
 export function errorOf(rejected: Rejection, { lastRejection }: Pending): CairnError {
   const { code, cause } = rejected.error;
-  const hasOtherCause = cause !== undefined && cause !== lastRejection?.error.code;
-  if (code !== 'OUTCOME_UNKNOWN' || hasOtherCause) return new CairnError(rejected);
-  const isReply = lastRejection !== null && lastRejection.error.code !== 'OUTCOME_UNKNOWN';
-  const message = lastRejection?.error.message ?? 'No reply arrived in time.';
-  const why = isReply ? new CairnError(lastRejection) : cairnError('NO_ANSWER', { message });
-  return new CairnError(rejected, { cause: why });
+  const last = lastRejection ?? NO_REPLY;
+  if (code !== 'OUTCOME_UNKNOWN' || cause !== causeOf(last)) return new CairnError(rejected);
+  const isSilence = last.error.code === 'OUTCOME_UNKNOWN' && last.error.cause === undefined;
+  const why = isSilence ? rejection(cause, { message: last.error.message }) : last;
+  return new CairnError(rejected, { cause: new CairnError(why) });
 }
+
+const NO_REPLY = rejection('NO_ANSWER', { message: 'No reply arrived in time.' });
 
 /** Whether, despite this error, an earlier call with the same id may have been committed. */
 export const isOutage = (error: unknown): error is CairnError =>
@@ -228,18 +228,14 @@ export function errorOfPreparation(
   if (!isOutage(error)) return error;
   const outcome = outcomeOfFailure(channel, state, error.refusal);
   if (outcome === error.refusal) return error;
-  return new CairnError(outcome, { cause: wasShed(error) ? error.cause : error });
+  return new CairnError(outcome, { cause: error });
 }
 
 /** Returns the outcome of a submission that is given up because one before it has failed. */
-export function abandonedOutcome(
-  channel: string,
-  pending: Pending,
-  { id, error }: Rejection,
-): Rejection {
-  const reason = error.cause ?? error.code;
-  const code = isErrorCode(reason) && reason !== 'OUTCOME_UNKNOWN' ? reason : 'NO_ANSWER';
-  const message = `The transaction was held back to keep the order, because ${id} failed with ${code}.`;
+export function abandonedOutcome(channel: string, pending: Pending, failure: Rejection): Rejection {
+  const cause = causeOf(failure);
+  const code = isErrorCode(cause) ? cause : 'NO_ANSWER';
+  const message = `The transaction was held back to keep the order, because ${failure.id} failed with ${code}.`;
   return outcomeOfFailure(channel, pending, rejection(code, { channel, id: pending.id, message }));
 }
 
@@ -256,7 +252,8 @@ export function outcomeUnknown(channel: string, pending: SubmissionState): Rejec
   let message = last ? `${advice} Last error: ${last}` : advice;
   // Retrying cannot succeed before the upgrade, so that advice comes first.
   if (pending.lastRejection?.error.code === 'ORDERER_TOO_OLD') message = `${last} ${advice}`;
-  return rejection('OUTCOME_UNKNOWN', { channel, id, message });
+  const cause = causeOf(pending.lastRejection ?? NO_REPLY);
+  return rejection('OUTCOME_UNKNOWN', { channel, id, cause, message });
 }
 
 /** Rejections that the client generates itself. */
@@ -277,6 +274,8 @@ export function ownRejection(
   channel: string,
   { id }: Pending,
   reason = '',
+  cause?: ErrorCode,
 ): Rejection {
-  return rejection(code, { channel, id, message: `${reason} ${messages[code]}`.trimStart() });
+  const message = `${reason} ${messages[code]}`.trimStart();
+  return rejection(code, { channel, id, cause, message });
 }

@@ -7,7 +7,13 @@
  * Invariant: The timer runs only while the call has an open step.
  */
 import type { Cancellable } from '@cairn/platform/clock';
-import { type CairnError, cairnError, type ErrorCode, type Rejection } from '@cairn/transport';
+import {
+  type CairnError,
+  cairnError,
+  causeOf,
+  type ErrorCode,
+  type Rejection,
+} from '@cairn/transport';
 import { catchRejections, warnOfListenerError } from '../call/listeners.ts';
 import type { ConnectionListener } from '../options.ts';
 import type { RequestPorts } from '../retry/retry.ts';
@@ -63,14 +69,9 @@ export class WaitReporter {
   }
 
   #reasonOf(failure: Rejection | null): { code: ErrorCode; message: string } | null {
-    const { bus, connection } = this.#ports;
-    if (!connection.connected) {
-      const code = bus.isLoginRejected === true ? 'NOT_AUTHENTICATED' : 'DISCONNECTED';
-      return { code, message: connection.disconnectReason };
-    }
-    if (failure === null) return null;
-    const { code, cause = 'NO_ANSWER', message } = failure.error;
-    return { code: code === 'OUTCOME_UNKNOWN' ? cause : code, message };
+    const { connection } = this.#ports;
+    const why = connection.connected ? failure : connection.disconnection;
+    return why && { code: causeOf(why), message: why.error.message };
   }
 
   /** A faulty listener must not lose a receipt, or disturb the other submissions in a frame. */

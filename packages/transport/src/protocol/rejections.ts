@@ -13,7 +13,7 @@ export interface RejectionDetails {
   readonly leader?: string | null | undefined;
   readonly height?: number | undefined;
   readonly proposed?: boolean | undefined;
-  /** The underlying error. For `OUTCOME_UNKNOWN`, the reason why this request was not ordered. */
+  /** The code of the underlying error. */
   readonly cause?: ErrorCode | undefined;
   readonly item?: number | undefined;
   readonly conflicts?: readonly BatchConflict[] | undefined;
@@ -42,6 +42,10 @@ const definedFields = <T extends object>(fields: T): DefinedFields<T> =>
     Object.entries(fields).filter(([, value]) => value !== undefined),
   ) as DefinedFields<T>;
 
+/** Returns the code that best explains a rejection. An unknown outcome without a cause timed out. */
+export const causeOf = ({ error: { code, cause } }: Rejection): ErrorCode =>
+  cause ?? (code === 'OUTCOME_UNKNOWN' ? 'NO_ANSWER' : code);
+
 /** Causes that retrying the same request cannot fix. */
 const permanentCauses = new Set<ErrorCode | undefined>(['CLIENT_CLOSED', 'CHANNEL_NOT_FOUND']);
 
@@ -50,11 +54,12 @@ const permanentCauses = new Set<ErrorCode | undefined>(['CLIENT_CLOSED', 'CHANNE
  * undefined if the call failed before its transactions were read.
  */
 export function unknownBecauseOf(
-  { error }: Rejection,
+  rejected: Rejection,
   channel: string,
   id: string | undefined,
 ): Rejection {
-  const cause = error.cause ?? error.code;
+  const { error } = rejected;
+  const cause = causeOf(rejected);
   if (cause === 'CHANNEL_REMOVED' && !error.retryable) return unknownAfterRemoval(channel, id);
   const submit = permanentCauses.has(cause) ? 'once this is fixed, submit' : 'submit';
   const message =
@@ -98,7 +103,7 @@ export function adviceFor({ code, message }: Pick<RejectionError, 'code' | 'mess
 
 /**
  * The error with which the client library's methods reject. `cause` is the underlying error, if
- * any.
+ * any, so `error.cause?.code ?? error.code` tells why a call failed.
  *
  * @example
  * if (error instanceof CairnError && error.retryable) await payments.submit(payload, { id });
@@ -115,8 +120,8 @@ export class CairnError extends Error {
    * Creates an error from a rejection. By default, `cause` is the error that the rejection
    * specifies as its cause.
    */
-  constructor(body: Rejection, options: ErrorOptions | undefined = causeIn(body.error)) {
-    super(`${body.error.message}${adviceFor(body.error)}`, options);
+  constructor(body: Rejection, options?: ErrorOptions) {
+    super(`${body.error.message}${adviceFor(body.error)}`, causeOptions(body.error, options));
     this.code = body.error.code;
     this.#rejection = body;
   }
@@ -141,18 +146,30 @@ export class CairnError extends Error {
     return this.refusal.error.conflicts ?? [];
   }
 
-  /** Returns `name`, `code` and `refusal`, for structured logs. */
+  /** Returns `name`, `code`, `refusal` and the code of any `cause`, for structured logs. */
   toJSON(): object {
     const { name, code, refusal } = this;
-    return { name, code, refusal };
+    return { name, code, ...definedFields({ cause: refusal.error.cause }), refusal };
   }
 }
 
 shareClass(CairnError, 'CairnError');
 
-/** A newer orderer may report a cause that this release does not know. */
-const causeIn = ({ cause }: RejectionError): ErrorOptions | undefined =>
-  cause === undefined || !isErrorCode(cause) ? undefined : { cause: cairnError(cause) };
+/** Keeps an error's `cause` in agreement with its rejection, which is all that JSON and REST carry. */
+function causeOptions(
+  { code, cause, message }: RejectionError,
+  given: ErrorOptions | undefined,
+): ErrorOptions | undefined {
+  // A newer orderer may report a cause that this release does not know.
+  if (cause === undefined || !isErrorCode(cause)) return given;
+  if (given?.cause === undefined) {
+    // The message of an unknown outcome is about the transaction, and not about the cause.
+    return { cause: cairnError(cause, code === 'OUTCOME_UNKNOWN' ? {} : { message }) };
+  }
+  const inner = given.cause;
+  const isWrapper = inner instanceof CairnError && inner.refusal.error.cause === cause;
+  return isWrapper ? { cause: inner.cause } : given;
+}
 
 export function cairnError(
   code: ErrorCode,

@@ -103,8 +103,8 @@ export interface RejectionError {
   /** With status 504, false means that the transaction was never proposed and never will be. */
   readonly proposed?: boolean;
   /**
-   * With `OUTCOME_UNKNOWN`, the reason why this request was not ordered. An earlier request with
-   * the same id might still be ordered.
+   * The code of the underlying error, such as `NO_LEADER` for an `OUTCOME_UNKNOWN`. With that code,
+   * the transaction may be in a block, whatever the cause.
    */
   readonly cause?: ErrorCode;
   /** The zero-based position of the item that caused an atomic batch to be rejected. */
@@ -147,7 +147,7 @@ export const rejectionShape = object<Rejection>({
       .optional()
       .unchecked()
       .describe(
-        'Why this request was not ordered. An earlier request with the same id may still be ordered.',
+        'The code of the underlying error. With `OUTCOME_UNKNOWN`, the transaction may be in a block, whatever the cause.',
       ),
     item: count
       .optional()
