@@ -15,6 +15,22 @@ NATS replies also carry the headers \`Nats-Service-Error-Code\` (the status) and
 match on the code rather than the message, because messages can change between releases. To look up a code from the command
 line, run \`cairn explain CODE\`.
 
+If an error has a \`cause\`, that code tells why the call failed. It is \`error.cause.code\` in the client library,
+\`cause\` in the JSON of a \`CairnError\`, and \`error.cause\` in a REST reply, a stream event and the CLI's \`--json\`.
+A submission's \`OUTCOME_UNKNOWN\` from any of these always has one. Pass \`timeoutMs\` to get it, because a call that its
+\`signal\` aborts reports only the signal's reason.
+
+| Outage | Cause, or code if there is no cause |
+|---|---|
+| The channel has no quorum, or all its orderers are down. | \`NO_LEADER\` or \`NO_ANSWER\` |
+| The orderers hang. | \`NO_ANSWER\` |
+| NATS is down or hangs. | \`DISCONNECTED\`, or \`NO_ANSWER\` until the client detects the hang |
+| The channel is frozen. | \`FROZEN\` |
+| NATS no longer accepts the login of the client or the gateway. | \`NOT_AUTHENTICATED\`. The error is retryable, because the client keeps reconnecting, but an operator must restore or replace the login. |
+
+A REST stream outlasts an outage. Every 5 seconds, it sends a \`waiting\` event with the error, whereas the stream of an idle
+channel sends only comments. Keep reading: the stream resumes by itself, and skips nothing.
+
 Resubmitting a transaction with the same id is always safe. A channel commits each id at most once, and a resubmission with
 the same payload returns the original receipt. \`OUTCOME_UNKNOWN\` is retryable unless its \`cause\` is \`CLIENT_CLOSED\` or
 \`CHANNEL_NOT_FOUND\`, in which case you must fix the cause first. With the cause \`CHANNEL_REMOVED\`, it can be final, so

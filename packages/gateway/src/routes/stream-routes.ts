@@ -62,7 +62,7 @@ export const streamRoutes: readonly Route[] = [
     parameters: streamParameters,
     isList: true,
     returns:
-      'One `block` event per block, with the block number as its id and the block JSON as its data. A new stream starts with the id of the newest block, without an event, and requires a leader. If the channel is removed or re-created with the same name, the last event is `ended`, with the error as its data.',
+      'One `block` event per block, with the block number as its id and the block JSON as its data. A new stream starts with the id of the newest block, without an event, and requires a leader. During an outage, a `waiting` event every 5 seconds has the error as its data. If the channel is removed or re-created with the same name, the last event is `ended`, with the error as its data.',
     content: { 'text/event-stream': null },
     errorStatuses: [400, 404, 409, 410, 429, 503],
     handle: (context, request) => stream(context, request, false),
@@ -76,7 +76,7 @@ export const streamRoutes: readonly Route[] = [
     parameters: [...streamParameters, onceParameter],
     isList: true,
     returns:
-      'The `block` and `ended` events of `/events`, plus three events per orderer: `role` (role, term, leader and height), `vote` (election steps) and `fill` (transactions waiting for the next block). Without a leader, a new stream starts after the newest block of one orderer.',
+      'The `block`, `waiting` and `ended` events of `/events`, plus three events per orderer: `role` (role, term, leader and height), `vote` (election steps) and `fill` (transactions waiting for the next block). Without a leader, a new stream starts after the newest block of one orderer.',
     content: { 'text/event-stream': null },
     errorStatuses: [400, 404, 409, 410, 429, 503],
     handle: (context, request) =>
@@ -144,7 +144,9 @@ function stream(context: RouteContext, request: RouteRequest, isLive: boolean): 
     const events = isLive
       ? context.raftStatusRelay.mergeWithBlocks(channel.name, blocks, opened.signal)
       : blocks;
-    return eventStreamResponse(events, seen === null ? last : null, opened);
+    return eventStreamResponse(events, seen === null ? last : null, opened, () =>
+      blocks.explainSilence(),
+    );
   });
 }
 

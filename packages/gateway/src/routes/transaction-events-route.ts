@@ -13,7 +13,7 @@ import {
 } from '../requests/parameters.ts';
 import type { Route, RouteContext, RouteRequest } from '../route.ts';
 import { EventCursor, type StreamStart } from '../streams/event-cursor.ts';
-import { endOfEvents, eventStreamResponse } from '../streams/event-stream.ts';
+import { eventStreamResponse } from '../streams/event-stream.ts';
 import { transactionFormat } from '../streams/transaction-events.ts';
 import { admitStream, lastEventIdQuery } from './stream-routes.ts';
 
@@ -47,7 +47,7 @@ export const transactionEventsRoute: Route = {
   ],
   isList: true,
   returns:
-    'One `transactions` event per block with matches, with a `TransactionEvent` as its data. The first event has no transactions, and neither do the events that report progress. After a permanent error, the last event is `ended`, with the error as its data.',
+    'One `transactions` event per block with matches, with a `TransactionEvent` as its data. The first event has no transactions, and neither do the events that report progress. During an outage, a `waiting` event every 5 seconds has the `error`. After a permanent error, the last event is `ended`, with the error as its data.',
   content: { 'text/event-stream': null },
   errorStatuses: [400, 404, 409, 410, 429, 503],
   handle: streamTransactions,
@@ -73,25 +73,25 @@ function streamTransactions(context: RouteContext, request: RouteRequest): Promi
   }
   return admitStream(context, request, (stream) =>
     context.channels.use(parseChannel(request), async (channel) => {
+      const format = transactionFormat(channel, keyPrefix);
       try {
         const located = await findStartPosition(channel, start, request);
-        const events = new EventCursor(
-          channel,
-          transactionFormat(channel, keyPrefix),
-          located,
-          stream,
-        );
-        return eventStreamResponse(events, null, stream);
+        const events = new EventCursor(channel, format, located, stream);
+        return eventStreamResponse(events, null, stream, () => events.explainSilence());
       } catch (error) {
-        // EventSource stops after an error status, but reconnects after an empty stream.
+        // EventSource stops after an error status, but reconnects after a stream that ends.
         if (typeof start !== 'object' || !hasCode(error, 'NO_LEADER')) throw error;
-        return eventStreamResponse({ next: async () => endOfEvents }, null, stream);
+        return eventStreamResponse(only(format.waiting(error.refusal, start)), null, stream);
       }
     }),
   );
 }
 
-const hasCode = (error: unknown, code: CairnError['code']): boolean =>
+async function* only(event: string): AsyncGenerator<string> {
+  yield event;
+}
+
+const hasCode = (error: unknown, code: CairnError['code']): error is CairnError =>
   error instanceof CairnError && error.code === code;
 
 /** Finds the block after which a stream starts. Opens no stream of blocks for a valid start. */

@@ -33,6 +33,7 @@ export const blockFormat = (channel: ChannelClient): EventFormat<EncodedHeader> 
   },
   select: (header) => header,
   progress: () => '',
+  waiting: (reason) => eventText('waiting', reason),
   ended: (error, { number }) =>
     error instanceof CairnError && finalCodes.includes(error.code)
       ? eventText('ended', error.refusal, `${number}@${channel.channelId}`)

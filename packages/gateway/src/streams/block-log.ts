@@ -3,7 +3,7 @@
  * received and verified once, however many streams are open. The log follows the channel for as long
  * as a stream has joined it, and never waits for a stream.
  */
-import type { FollowOptions } from '@cairn/client';
+import type { CairnError, FollowOptions } from '@cairn/client';
 
 export const LOGGED_BLOCKS_MAX = 1_024;
 export const LOGGED_BYTES_MAX = 8 * 1024 * 1024;
@@ -27,6 +27,8 @@ export class BlockLog<Block extends LoggedBlock> {
   /** The number of the next block. */
   height: number;
   failure: { readonly error: unknown } | null = null;
+  /** Why no blocks are arriving, or null if the channel is being followed. */
+  outage: CairnError | null = null;
   /**
    * False during an interruption, in which `cairn recover` may discard logged blocks. The next block
    * proves by its hash that the log is intact.
@@ -66,10 +68,11 @@ export class BlockLog<Block extends LoggedBlock> {
   }
 
   async #follow(follow: (options: SourceOptions) => AsyncIterable<Block>): Promise<void> {
-    const retire = (): void => {
+    const onConnectionChange = (_: boolean, reason: CairnError | null): void => {
       this.isJoinable = false;
+      this.outage = reason;
     };
-    const options = { from: this.height, until: this.#unused.signal, onConnectionChange: retire };
+    const options = { from: this.height, until: this.#unused.signal, onConnectionChange };
     try {
       for await (const block of follow(options)) {
         if (this.#unused.signal.aborted) return;
@@ -78,7 +81,7 @@ export class BlockLog<Block extends LoggedBlock> {
       }
     } catch (error) {
       this.failure = { error };
-      retire();
+      this.isJoinable = false;
       for (const wake of this.#streams) wake();
     }
   }

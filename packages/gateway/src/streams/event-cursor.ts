@@ -5,7 +5,9 @@
  * Invariant: a cursor that waits holds only its position and the memory that it has reserved. It is
  * not a generator, because a suspended generator would keep its last block and event alive.
  */
-import type { ChannelClient } from '@cairn/client';
+import type { CairnError, ChannelClient } from '@cairn/client';
+import type { Rejection } from '@cairn/transport';
+import { disconnection } from '../disconnection.ts';
 import { BlockLog, type LoggedBlock, type Position, type SourceOptions } from './block-log.ts';
 import { CHUNK_CHARACTERS_MAX, endOfEvents, type OpenStream } from './event-stream.ts';
 import { type ReaderKind, SMALL_EVENT_BYTES } from './stream-memory.ts';
@@ -34,6 +36,8 @@ export interface EventFormat<Block extends LoggedBlock> {
   select(block: Block): PendingEvent | null;
   /** Returns an event that reports only a position: the start, or a skipped block. */
   progress(position: Position): string;
+  /** Returns an event that reports an outage, which the stream outlasts. */
+  waiting(reason: Rejection, position: Position): string;
   /** Returns the last event, or null if the client should reconnect. */
   ended(error: unknown, position: Position): string | null;
 }
@@ -53,6 +57,7 @@ interface Reader<Block> {
   /** Null unless the cursor is waiting for a block. */
   requestedAtMs: number | null;
   isTurnOver: boolean;
+  outage: CairnError | null;
 }
 
 export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIterator<string> {
@@ -118,6 +123,19 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
       const value = this.#format.ended(error, this.#position);
       return value === null ? endOfEvents : { done: false, value };
     }
+  }
+
+  /**
+   * Returns the event that explains a silence, or null if the channel is idle. Call it only while
+   * `next` is pending, because the event may report the position after all earlier events.
+   */
+  explainSilence(): string | null {
+    const reason = this.#reader?.outage ?? this.#log.outage;
+    if (reason === null) return null;
+    const isLoginRejected = reason.code === 'NOT_AUTHENTICATED';
+    const isCutOff = isLoginRejected || reason.code === 'DISCONNECTED';
+    const why = isCutOff ? disconnection(isLoginRejected) : reason.refusal;
+    return this.#format.waiting(why, this.#position);
   }
 
   /** Returns the next events, or no text if another step is needed. */
@@ -249,16 +267,21 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
     const { number, hash } = this.#position;
     const from = hash === null ? number + 1 : { number, hash };
     const stop = new AbortController();
-    const blocks = this.#format.follow({ from, until: stop.signal });
-    this.#reader = {
+    const onConnectionChange = (_: boolean, reason: CairnError | null): void => {
+      reader.outage = reason;
+    };
+    const blocks = this.#format.follow({ from, until: stop.signal, onConnectionChange });
+    const reader: Reader<Block> = {
       kind,
       blocks,
       stop,
       startedAtMs: null,
       requestedAtMs: null,
       isTurnOver: false,
+      outage: null,
     };
-    return this.#reader;
+    this.#reader = reader;
+    return reader;
   }
 
   #reviewReader(stalledMs: number, isWanted: boolean): void {

@@ -1,7 +1,7 @@
 /**
  * Server-Sent Events. The body is pull-based, so a slow client applies backpressure. Keep-alive
  * comments are sent between events to detect closed connections, and the response headers disable
- * proxy buffering.
+ * proxy buffering. During an outage, a `waiting` event takes the place of each comment.
  *
  * An orderer may share this event loop, so the streams of a process take turns to write, and each
  * write carries all the events that are ready.
@@ -49,12 +49,19 @@ export interface OpenStream {
   readonly close: () => void;
 }
 
+/** Returns the event to send instead of a keep-alive comment, or null if the channel is idle. */
+type SilenceExplainer = () => string | null;
+
 /** Waits for an event and for a turn, and returns all the events that are ready by then. */
-async function collectChunk(events: Prefetch<string>, signal: AbortSignal) {
+async function collectChunk(
+  events: Prefetch<string>,
+  signal: AbortSignal,
+  explain: SilenceExplainer,
+) {
   const silence = setTimeout(events.interrupt, KEEP_ALIVE_INTERVAL_MS);
   let step = await events.next();
   clearTimeout(silence);
-  let text = step === null && !signal.aborted ? ': nothing new\n\n' : '';
+  let text = step === null && !signal.aborted ? (explain() ?? ': nothing new\n\n') : '';
   await new Promise<void>(takeTurn);
   const turnEnd = setImmediate(events.interrupt);
   while (step !== null && step.done !== true) {
@@ -73,6 +80,7 @@ export function eventStreamResponse(
   events: AsyncIterator<string>,
   startId: number | null,
   { signal, account, close }: OpenStream,
+  explainSilence: SilenceExplainer = () => null,
 ): Response {
   const preamble = `retry: ${RECONNECT_AFTER_MS}\n${startId === null ? '' : `id: ${startId}\n`}\n`;
   // An error ends the body, and the client reconnects with Last-Event-ID.
@@ -88,7 +96,8 @@ export function eventStreamResponse(
         if (written === text.length) {
           account.releaseEvents(written);
           [text, written] = ['', 0];
-          if (!isLast && !signal.aborted) ({ text, isLast } = await collectChunk(source, signal));
+          if (!isLast && !signal.aborted)
+            ({ text, isLast } = await collectChunk(source, signal, explainSilence));
         }
         if (text === '') {
           close();

@@ -76,6 +76,11 @@ export const transactionFormat = (
       position: { number, hash: hash!, channelId: channel.channelId! },
       transactions: [],
     }),
+  // A client that does not know this event can process it like a report of progress.
+  waiting(reason, { number, hash }) {
+    const position = { number, hash, channelId: channel.channelId };
+    return eventText('waiting', { ...reason, position, transactions: [] }, `${number}:${hash}`);
+  },
   ended: (error) =>
     error instanceof CairnError && !error.retryable ? eventText('ended', error.refusal) : null,
 });

@@ -193,5 +193,13 @@ test('a position that cannot be checked without a leader makes EventSource recon
   const response = await fetch(
     `${url}/mychannel/transaction-events?lastEventId=5:${'0'.repeat(64)}`,
   );
-  expect([response.status, await response.text()]).toEqual([200, 'retry: 1000\n\n']);
+  const [preamble, event] = (await response.text()).split('\n\n');
+  expect([response.status, preamble]).toEqual([200, 'retry: 1000']);
+  const [name, id, data] = event!.split('\n');
+  expect([name, id]).toEqual(['event: waiting', `id: 5:${'0'.repeat(64)}`]);
+  expect(JSON.parse(data!.slice('data: '.length))).toMatchObject({
+    error: { code: 'NO_LEADER', retryable: true },
+    position: { number: 5 },
+    transactions: [],
+  });
 });

@@ -72,7 +72,7 @@ function scriptedChannel(height: number, eventBytes = 0) {
     const start = { position: { number: last, hash: null }, height };
     const events = new EventCursor(channel, blockFormat(channel), start, stream);
     const nextIds = async () => idsIn((await events.next()).value ?? '');
-    return { nextIds, ...stream };
+    return { events, nextIds, ...stream };
   };
   return { state, grow, open };
 }
@@ -143,6 +143,24 @@ test('after an interruption, new streams get no logged blocks, which a recovery 
   const later = open().nextIds();
   await grow(1);
   expect(await later).toEqual(['6']);
+});
+
+test('a silence is explained only while the log or the reader of a stream is interrupted', async () => {
+  const { state, grow, open } = scriptedChannel(5);
+  const { events, nextIds } = open(3);
+  await nextIds();
+  await grow(0);
+  expect(state.open).toHaveLength(2);
+  for (const { onConnectionChange } of state.open) {
+    expect(events.explainSilence()).toBeNull();
+    onConnectionChange!(false, cairnError('NO_LEADER'));
+    expect(events.explainSilence()).toMatch(/^event: waiting\ndata: .*"code":"NO_LEADER"/);
+    onConnectionChange!(false, cairnError('NOT_AUTHENTICATED', { message: 'nats://internal' }));
+    expect(events.explainSilence()).toMatch(/"code":"DISCONNECTED".*"cause":"NOT_AUTHENTICATED"/);
+    expect(events.explainSilence()).not.toContain('internal');
+    onConnectionChange!(true, null);
+  }
+  expect(events.explainSilence()).toBeNull();
 });
 
 test('streams that opened during an outage share one log afterward', async () => {
