@@ -1,10 +1,7 @@
 /**
- * The order in which waiting reads and updates are served.
+ * The order in which waiting reads and updates are served (`docs/internals/flow-control.md`).
  *
- * Normally, the oldest call goes first. Under overload, that call is the one closest to giving up, so
- * all capacity would go to results that nobody receives. A signal hides its deadline, so the only
- * evidence is a caller that has given up. For a while after that, the newest call goes first
- * (adaptive LIFO). Calls that have outwaited that caller are evidently more patient, and keep their turn.
+ * A signal hides its deadline, so the only evidence of overload is a caller that has given up.
  */
 import type { Clock } from '@cairn/platform/clock';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';

@@ -1,9 +1,7 @@
 /**
  * The congestion window, which limits the frames and bytes of one channel that have no outcome yet.
- * It shrinks when the service cannot keep up.
+ * `docs/internals/flow-control.md` has a worked example.
  *
- * The byte limit keeps the latency well below the callers' timeout. A longer backlog on the link or in
- * the leader would commit transactions whose callers have given up, so it must wait in the client.
  * Light traffic cannot show that the congestion has ended, so a limit that goes unused is lifted.
  *
  *   latency of a frame                             | next limit, relative to the frame's load

@@ -1,6 +1,6 @@
 /**
- * Recognizes a longer distance without emptying the link. Queuing grows with the work in flight, so
- * a latency that stays the same while that work doubles or halves is distance.
+ * Recognizes that the unloaded latency has grown, without emptying the link to measure it. See
+ * "plateau" in `docs/internals/flow-control.md`.
  */
 
 /** Latencies that differ by less than this share count as the same. */

@@ -1,13 +1,9 @@
 /**
- * Bounds the reads that one channel has in flight, so that a burst waits in the client instead of
- * filling the link. Each channel has its own window, so an outage of one does not block the others.
+ * Limits the reads that one channel has in flight (`docs/internals/flow-control.md`).
  *
- * The limit doubles per round trip while reads are queued. It shrinks while replies are too slow for
- * their callers, because only a read that has not been sent can still be overtaken or shed.
- *
- * Streams and verification go first. So do a call's later steps under overload, and otherwise retries.
- * `call-queue.ts` orders all other reads. A read that gets no turn expires in the queue.
- * The window rejects nothing itself: `retry/retry.ts` sheds reads.
+ * The limit doubles per round trip while reads are queued, and shrinks while replies miss the target
+ * latency. Urgent reads go first, and `call-queue.ts` orders the others. A read that gets no turn
+ * expires in the queue. The window rejects nothing itself: `retry/retry.ts` sheds reads.
  */
 import type { Clock } from '@cairn/platform/clock';
 import type { Deadline } from '../call/deadline.ts';
@@ -73,8 +69,7 @@ export class ReadWindow {
   enter(slot: WindowSlot): void {
     if (this.hasRoom) return this.#start(slot);
     const { isEssential, call } = slot.deadline;
-    // Under overload, each step would be one more chance to be shed, which wastes the earlier steps.
-    // In a burst, a retry at the back of the queue would reveal a faulty member only at the end.
+    // A call's later step is urgent under overload, and a retry is urgent otherwise.
     const hasHadTurn = this.#queue.isOverloaded ? call.hasProgressed : slot.position > 0;
     if (isEssential || hasHadTurn) {
       slot.state = 'urgent';

@@ -1,10 +1,7 @@
 /**
  * Estimates how long a call takes once it has left its queue. The queues of reads, submissions and
  * updates use the estimate to shed calls that cannot finish, and to limit the work in flight.
- *
- * Latency has three causes. *Distance* is the time that a request takes without any load. *Queuing*
- * grows with the work in flight. A *stall* is a pause in which no replies arrive. Sending less
- * reduces only queuing.
+ * `docs/internals/flow-control.md` defines distance, queuing and stalls.
  */
 
 /**
