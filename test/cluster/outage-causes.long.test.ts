@@ -2,7 +2,13 @@
 import type { CairnError } from '@cairn/client';
 import { serveGateway } from '@cairn/gateway';
 import { AllowedHosts } from '@cairn/http';
-import { connectNatsBus, type ErrorCode, inboxPrefixOf, type Rejection, subjectsOf } from '@cairn/transport';
+import {
+  connectNatsBus,
+  type ErrorCode,
+  inboxPrefixOf,
+  type Rejection,
+  subjectsOf,
+} from '@cairn/transport';
 import { expect, onTestFinished, test } from 'vitest';
 import { commandsIn } from '../cli/support.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
