@@ -17,8 +17,8 @@ import {
   type EntryToWrite,
   encodeFiller,
   FORMAT_VERSION,
-  FORMAT_VERSION_CUT,
   FORMAT_VERSION_LOGGED,
+  FORMAT_VERSION_PRUNED,
   FORMAT_VERSION_RUNS,
   Store,
   WriteAheadLog,
@@ -253,7 +253,7 @@ test('tree records match their format version', () => {
 });
 
 test('pruning records match their format version', () => {
-  expectKept('store', FORMAT_VERSION_CUT, cutRecords());
+  expectKept('store', FORMAT_VERSION_PRUNED, cutRecords());
 });
 
 test('id index records match their format version', () => {

@@ -27,7 +27,7 @@ export {
   hasLogin,
   isLocalCluster,
   isSameServer,
-  type Target,
+  type ServerTarget,
   targetVariables,
 } from './connect/resolve-target.ts';
 export { jsonOfCommitted } from './read/lookup.ts';

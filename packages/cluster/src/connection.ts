@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { type Client, createClient, realClock, realRandom } from '@cairn/client';
 import type { AdministrationPorts, SurveyPorts } from '@cairn/client/administration';
-import type { Target as ServerTarget } from '@cairn/client/internal';
+import type { ServerTarget } from '@cairn/client/internal';
 import { decodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { readSeedFile } from '@cairn/toolkit';

@@ -132,7 +132,7 @@ export async function runOrderer(
     disk = await openDisk(context, signer, { fatal, onLocked, signal: options.signal });
     const onFailure = handlerFailures({ log: logger, fatal, clock: realClock });
     const servers = await sortLocalServerFirst(config.nats.servers);
-    bus = await connect(context, servers, 'doors', onFailure);
+    bus = await connect(context, servers, 'clients', onFailure);
     memberBus = await connect(context, servers, 'members', onFailure);
     const resources = { servers, disk, bus, memberBus, signatures, signer };
     orderer = createOrderer(context, resources, options.pruning);
@@ -226,17 +226,20 @@ const EMPTIED_MESSAGE =
 const KEEP_FILE_ADVICE =
   'Keep the damaged file, because it may hold the only copy of some blocks. See "Delete a damaged file" in docs/operations/recover.md.';
 
+/** The monitoring of NATS shows the names of the connections, so they keep their released form. */
+const CONNECTION_SUFFIXES = { clients: 'doors', members: 'members' } as const;
+
 function connect(
   { config, metrics, nats }: ProcessContext,
   servers: readonly string[],
-  purpose: 'doors' | 'members',
+  purpose: keyof typeof CONNECTION_SUFFIXES,
   onFailure: (error: unknown) => void,
 ): Promise<PooledBus> {
   return connectNatsBus({
     servers,
     keepsOrder: true,
     credentials: natsLoginOf(config),
-    name: `cairn-${config.name}-${purpose}`,
+    name: `cairn-${config.name}-${CONNECTION_SUFFIXES[purpose]}`,
     inboxPrefix: inboxPrefixOf(config.name),
     ...(config.nats.tls !== undefined && { tls: config.nats.tls }),
     // A broadcast to the members must not be echoed to its sender.

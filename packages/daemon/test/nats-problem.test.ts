@@ -7,13 +7,13 @@ test('each outage reason is logged once, and recovery only when both connections
   const add = (_: object, text: string) => void lines.push(text);
   const nats = new NatsProblem({ ...silentLogger, warn: add, info: add });
   const outage = () => {
-    for (const connection of ['doors', 'members']) {
+    for (const connection of ['clients', 'members']) {
       for (const problem of ['lost', 'expired', 'expired']) nats.report(connection, problem);
     }
     expect(nats.sentence).toBe('expired');
     nats.report('members', null);
     expect(nats.sentence).toBe('expired');
-    nats.report('doors', null);
+    nats.report('clients', null);
     expect(nats.sentence).toBeNull();
   };
   outage();

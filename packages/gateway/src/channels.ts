@@ -58,10 +58,10 @@ const IDLE_CHANNEL_TIMEOUT_MS = 3_600_000;
 const KNOWN_IDS_MAX = 10_000;
 
 /** Returns the only ledger that may serve a name, or null if the name is not pinned. */
-export type PinLookup = (channel: string) => string | null;
+export type PinnedChannelIdLookup = (channel: string) => string | null;
 
 export class ChannelClientCache {
-  readonly #pinnedIdOf: PinLookup;
+  readonly #pinnedIdOf: PinnedChannelIdLookup;
   readonly #client: Client;
   readonly #orderer: LocalOrderer | null;
   readonly #known = new Map<string, CachedChannel>();
@@ -73,7 +73,11 @@ export class ChannelClientCache {
   readonly #pins = new Map<string, string | null>();
   #pinsClearedAtMs = 0;
 
-  constructor(client: Client, orderer: LocalOrderer | null, pinnedIdOf: PinLookup = () => null) {
+  constructor(
+    client: Client,
+    orderer: LocalOrderer | null,
+    pinnedIdOf: PinnedChannelIdLookup = () => null,
+  ) {
     this.#pinnedIdOf = pinnedIdOf;
     this.#client = client;
     this.#orderer = orderer;

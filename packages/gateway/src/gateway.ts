@@ -43,7 +43,7 @@ import { CLIENT_CLOSED_STATUS, RequestRecorder } from './access/request-recorder
 import {
   ChannelClientCache,
   type LocalOrderer,
-  type PinLookup,
+  type PinnedChannelIdLookup,
   READ_TIMEOUT_MS,
 } from './channels.ts';
 import { checkIgnoredInput, IGNORED_PARAMETERS_HEADER } from './compat/ignored-input.ts';
@@ -75,7 +75,7 @@ export interface GatewayOptions {
   readonly version: string;
   readonly natsServers: readonly string[];
   readonly orderer: LocalOrderer | null;
-  readonly pinnedIdOf?: PinLookup;
+  readonly pinnedIdOf?: PinnedChannelIdLookup;
   /** Lets the console control a local cluster. Omitted for all other clusters. */
   readonly local?: LocalControls;
   readonly streamsMax: number;

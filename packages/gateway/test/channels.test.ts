@@ -4,14 +4,14 @@ import { isCollected } from '@cairn/test/support/garbage';
 import { MemoryBroker } from '@cairn/test/support/memory';
 import { World } from '@cairn/test/support/world';
 import { afterEach, expect, test, vi } from 'vitest';
-import { ChannelClientCache, type PinLookup } from '../src/channels.ts';
+import { ChannelClientCache, type PinnedChannelIdLookup } from '../src/channels.ts';
 
 const ID = 'ab'.repeat(32);
 
 afterEach(() => void vi.restoreAllMocks());
 
 /** Channels in `local` are served by the in-process orderer, and all others are remote. */
-function gatewayWith(local: ReadonlySet<string>, pinnedIdOf?: PinLookup) {
+function gatewayWith(local: ReadonlySet<string>, pinnedIdOf?: PinnedChannelIdLookup) {
   const world = new World(1);
   const broker = new MemoryBroker({
     nowMs: () => world.nowMs,

@@ -17,8 +17,8 @@ export {
 export { assert, damagedRecord, ID_INDEX, StoreError, type StoreErrorCode } from './errors.ts';
 export {
   FORMAT_VERSION,
-  FORMAT_VERSION_CUT,
   FORMAT_VERSION_LOGGED,
+  FORMAT_VERSION_PRUNED,
   FORMAT_VERSION_RUNS,
 } from './format/records.ts';
 export { SCRUB_PARTS, SCRUB_START, type ScrubPosition } from './format/scrub-position.ts';

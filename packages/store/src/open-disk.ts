@@ -88,7 +88,8 @@ export async function openReplayed(options: DiskOptions): Promise<DataFile> {
       renumberedStore(replayedView(dataFile, operations), deriveDirectoryId(randomBytes(8)));
     // One transaction, because lowering the gate erases the only evidence of the loss.
     await commit(loss === null ? operations : operations.concat(renumber()));
-    // The older header needs the log until this second transaction replaces it.
+    // LMDB alternates between two meta pages, and the older page still has the gate raised. This
+    // second commit overwrites that page, so that neither page needs the log that is removed next.
     await commit(lowerGate(dataFile.get(storeKey())!));
     if (loss === null) removeFile(join(options.directory, LOG_FILE));
     else setLogAside(options.directory, `damaged-${Date.now()}`);

@@ -9,7 +9,7 @@ import {
   localClusterDirectory,
   mayAdminister,
   permittedUser,
-  type Target as ServerTarget,
+  type ServerTarget,
 } from '@cairn/client/internal';
 import {
   type Administration,
@@ -46,12 +46,14 @@ export type ConnectionInput = Readonly<
   Omit<z.output<z.ZodObject<typeof connectionOptions>>, 'json'> & Pick<ConnectionTarget, 'signWith'>
 >;
 
-export interface Target extends Omit<ServerTarget, 'cluster' | 'servers'>, ConnectionTarget {}
+export interface CommandTarget
+  extends Omit<ServerTarget, 'cluster' | 'servers'>,
+    ConnectionTarget {}
 
 const optionNames = { servers: '--server', credentials: '--creds or --nkey', user: '--user' };
 
 /** Throws a usage error for credentials that cannot be read. */
-export function targetOf(input: ConnectionInput, { terminal }: Session): Target {
+export function targetOf(input: ConnectionInput, { terminal }: Session): CommandTarget {
   const { dir, server, creds, nkey, context, user, inboxPrefix, prefix } = input;
   const { tlsCaFile: caFile, tlsCertFile: certFile, tlsKeyFile: keyFile } = input;
   const handshakeFirst = input.tlsHandshakeFirst;
@@ -81,7 +83,7 @@ export function targetOf(input: ConnectionInput, { terminal }: Session): Target 
  * Lists the credentials that expire. The connection reads the login only once, but rereads the TLS
  * certificate on each reconnect.
  */
-function expiriesOf({ credentials, tls }: Target): readonly Expiry[] {
+function expiriesOf({ credentials, tls }: CommandTarget): readonly Expiry[] {
   const remedy = 'Create a new login and restart this command.';
   const login = { what: 'The NATS login', expiresMs: credentialsExpireMs(credentials), remedy };
   const path = tls?.certFile;

@@ -29,7 +29,7 @@ export const hasLogin = resolveTarget.hasLogin;
 /** @deprecated Internal to Cairn. */
 export const SERVER_DEFAULT = resolveTarget.SERVER_DEFAULT;
 /** @deprecated Internal to Cairn. */
-export type Target = resolveTarget.Target;
+export type Target = resolveTarget.ServerTarget;
 /** @deprecated Internal to Cairn. */
 export const targetVariables = resolveTarget.targetVariables;
 /** @deprecated Internal to Cairn. */

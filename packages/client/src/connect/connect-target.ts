@@ -11,7 +11,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { START_ADVICE } from './local-cluster.ts';
-import type { OptionNames, Target } from './resolve-target.ts';
+import type { OptionNames, ServerTarget } from './resolve-target.ts';
 
 export interface ConnectTargetOptions {
   readonly name: string;
@@ -32,7 +32,7 @@ const CLIENT_USER = 'client';
  * without naming the user.
  */
 export async function connectTarget(
-  target: Omit<Target, 'cluster'>,
+  target: Omit<ServerTarget, 'cluster'>,
   options: ConnectTargetOptions,
 ): Promise<Bus> {
   const { servers, credentials, tls } = target;
@@ -63,7 +63,7 @@ export async function connectTarget(
 
 function withContext(
   error: CairnError,
-  target: Omit<Target, 'cluster'>,
+  target: Omit<ServerTarget, 'cluster'>,
   { optionNames: names, isLocal }: ConnectTargetOptions,
 ): CairnError {
   const { credentials, tls, addressFrom, loginFrom } = target;

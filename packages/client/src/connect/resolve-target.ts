@@ -61,7 +61,7 @@ export interface TargetOptions
   readonly directory?: string | undefined;
 }
 
-export interface Target {
+export interface ServerTarget {
   readonly servers: readonly string[];
   readonly credentials: NatsCredentials;
   /** The user token for request subjects, or null if the user is unknown. */
@@ -87,7 +87,7 @@ export function findTarget(
   options: TargetOptions,
   environment: Environment,
   optionNames: OptionNames,
-): Target {
+): ServerTarget {
   const find = createSettingFinder(environment);
   const contextName = find('context', options.context);
   const context = contextName && readNatsContext(contextName.text, environment);

@@ -7,7 +7,7 @@
 import {
   type Block,
   type BlockJson,
-  type BlockNaming,
+  type BlockJsonContext,
   type HeaderJson,
   jsonOfHeader,
   jsonOfTransaction,
@@ -90,7 +90,7 @@ const GETTERS = {
 /** `checkSignature`, if given, must succeed before any field exposes the proposer's signature. */
 export function createVerifiedBlock(
   block: Block,
-  naming: BlockNaming,
+  naming: BlockJsonContext,
   certified: boolean,
   checkSignature?: () => void,
 ): VerifiedBlock {

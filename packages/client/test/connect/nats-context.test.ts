@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { createNkey } from '@cairn/test/support/nkey';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { findTarget, type Target } from '../../src/connect/resolve-target.ts';
+import { findTarget, type ServerTarget } from '../../src/connect/resolve-target.ts';
 
 const names = { servers: 'servers', credentials: 'credentials', user: 'user' };
 const { seed } = createNkey();
@@ -41,7 +41,7 @@ beforeAll(() => {
 
 afterAll(() => rmSync(home, { recursive: true }));
 
-function targetIn(context: object | Buffer, more: Record<string, string> = {}): Target {
+function targetIn(context: object | Buffer, more: Record<string, string> = {}): ServerTarget {
   const path = join(home, '.config', 'nats', 'context', 'a.json');
   writeFileSync(path, Buffer.isBuffer(context) ? context : JSON.stringify(context));
   const options = { context: 'a', directory: join(home, '.cairn') };

@@ -2,7 +2,7 @@
 import { formatList } from '@cairn/toolkit';
 import { certificatesIn } from '../directory/organization-file.ts';
 import type { Facts } from './inspect.ts';
-import { digestOf, loginPathOf, type ManagedFile, type Target } from './layout.ts';
+import { digestOf, loginPathOf, type MachineTarget, type ManagedFile } from './layout.ts';
 import { findLostLines } from './settings-files.ts';
 import { seedPathOf } from './signing-seed.ts';
 import { labelOf } from './ssh.ts';
@@ -14,7 +14,7 @@ const LINES_LISTED_MAX = 5;
 
 /** Returns one sentence that names everything that the machine lacks, or nothing. */
 export function findMissingPrerequisites(
-  target: Target,
+  target: MachineTarget,
   facts: Facts,
   natsHosts: readonly string[],
 ) {
@@ -40,7 +40,11 @@ export interface Identity {
 }
 
 /** Clusters can use the same names, so only keys show that a machine belongs to this one. */
-export function findOwnershipProblems(target: Target, facts: Facts, identity: Identity): string[] {
+export function findOwnershipProblems(
+  target: MachineTarget,
+  facts: Facts,
+  identity: Identity,
+): string[] {
   const { name, hasOrderer } = target;
   const label = labelOf(target);
   const others = facts.residents.filter((each) => each !== name);
@@ -70,7 +74,11 @@ export function findOwnershipProblems(target: Target, facts: Facts, identity: Id
   return [];
 }
 
-export function findNewerDeployment(target: Target, facts: Facts, revision: number): string[] {
+export function findNewerDeployment(
+  target: MachineTarget,
+  facts: Facts,
+  revision: number,
+): string[] {
   if (facts.revision <= revision) return [];
   return [
     `${labelOf(target)} was deployed from a newer copy of the cluster directory, so this copy could bring back revoked users and tokens. Use the newer copy. If it is lost, repeat its changes here, and run "cairn deploy --overwrite".`,
@@ -78,7 +86,7 @@ export function findNewerDeployment(target: Target, facts: Facts, revision: numb
 }
 
 /** Describes what an operator has set up on the machine itself, and a deployment would discard. */
-export function findLocalEdits(target: Target, facts: Facts, files: readonly ManagedFile[]) {
+export function findLocalEdits(target: MachineTarget, facts: Facts, files: readonly ManagedFile[]) {
   const label = labelOf(target);
   const edits = files.flatMap(({ path, content, isSettings }) => {
     const present = facts.files.get(path);

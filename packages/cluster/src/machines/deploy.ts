@@ -11,7 +11,7 @@ import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { createPlannedChannels, describeCreation } from '../lifecycle/create-channels.ts';
 import { currentDefinitions } from '../lifecycle/init.ts';
-import { configPathOf, type Target } from './layout.ts';
+import { configPathOf, type MachineTarget } from './layout.ts';
 import { requireOfflineDirectory, storeOfflineSeeds } from './offline-seeds.ts';
 import { REMOTE_CLI } from './package.ts';
 import { describePlan } from './plan.ts';
@@ -119,7 +119,7 @@ function createChannels(
 }
 
 /** Runs `cairn doctor --config` on an orderer's machine. Returns its JSON, which is not validated. */
-export async function examineMachine(target: Target, signal: AbortSignal): Promise<unknown> {
+export async function examineMachine(target: MachineTarget, signal: AbortSignal): Promise<unknown> {
   const config = quote(configPathOf(target.name));
   const doctor = `findings=$(${REMOTE_CLI} doctor --json --config ${config} 2>/dev/null)`;
   // An orderer is disconnected for a moment when it returns to its machine's restarted NATS server.

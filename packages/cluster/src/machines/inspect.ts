@@ -6,10 +6,10 @@ import { CERTIFICATE_PATH, TLS_KEY_PATH, type TlsFiles } from './certificates.ts
 import {
   AUTHORITY_PATH,
   type Effect,
+  type MachineTarget,
   type ManagedFile,
   NATS_CONFIGURATION,
   type Service,
-  type Target,
   unitOf,
 } from './layout.ts';
 import { INSTALL_LINK, type Package, rootOf } from './package.ts';
@@ -71,7 +71,10 @@ export const markerOf = (effect: Effect): string => `${RUN_DIRECTORY}/pending-${
 
 const EFFECTS: readonly Effect[] = ['nats', 'orderer', 'reload'];
 
-function scriptOf(target: Target, { files, release, dataPath, natsHosts }: Inspection): string {
+function scriptOf(
+  target: MachineTarget,
+  { files, release, dataPath, natsHosts }: Inspection,
+): string {
   const programs = ['node', 'npm', 'systemd-sysusers'];
   if (target.runsNats) programs.push('nats-server', 'openssl');
   const names = natsHosts.filter((host) => isIP(host) === 0).map(quote);
@@ -123,7 +126,7 @@ const parseUnit = (text: string): UnitState => ({
 const versionSchema = z.object({ version: z.string().regex(/^[\w.+-]{1,80}$/) });
 
 export async function inspectMachine(
-  target: Target,
+  target: MachineTarget,
   inspection: Inspection,
   signal: AbortSignal,
 ): Promise<Facts> {

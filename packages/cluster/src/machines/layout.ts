@@ -33,7 +33,7 @@ export interface ManagedFile extends FileAttributes {
 }
 
 /** A machine, and whether its orderer is still in the cluster. */
-export interface Target extends Machine {
+export interface MachineTarget extends Machine {
   readonly hasOrderer: boolean;
 }
 
@@ -66,7 +66,7 @@ const settings = (path: string, content: string | null, ...effects: Effect[]): M
 /** `hostname` is the machine's own name, which can differ from the host that others use. */
 export function filesOf(
   clusterDir: ClusterDirectory,
-  target: Target,
+  target: MachineTarget,
   release: Package | null,
   hostname: string,
 ): ManagedFile[] {
@@ -137,7 +137,11 @@ export function filesOf(
 }
 
 /** Appends the settings that follow from the machine's host, unless the defaults already fit. */
-function environmentOf(clusterDir: ClusterDirectory, target: Target, hostname: string): string {
+function environmentOf(
+  clusterDir: ClusterDirectory,
+  target: MachineTarget,
+  hostname: string,
+): string {
   const { name, host, runsNats, hasOrderer } = target;
   const text = readEnvironmentText(clusterDir.sharedEnvironment);
   if (text === null) {

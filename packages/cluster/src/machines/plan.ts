@@ -14,9 +14,9 @@ import type { Facts } from './inspect.ts';
 import {
   digestOf,
   type Effect,
+  type MachineTarget,
   type ManagedFile,
   type Service,
-  type Target,
   unitOf,
 } from './layout.ts';
 import type { Package } from './package.ts';
@@ -42,7 +42,7 @@ export interface Desired extends Identity {
 }
 
 export interface MachinePlan {
-  readonly target: Target;
+  readonly target: MachineTarget;
   readonly facts: Facts;
   /** The files to write or delete, each with the effects of this particular change. */
   readonly files: readonly ManagedFile[];
@@ -74,7 +74,7 @@ function findChangedFiles(facts: Facts, files: readonly ManagedFile[]): ManagedF
   });
 }
 
-function planSeed(target: Target, facts: Facts, { seed, signingKey }: Desired) {
+function planSeed(target: MachineTarget, facts: Facts, { seed, signingKey }: Desired) {
   const [label, path] = [labelOf(target), seedPathOf(target.name)];
   const result = { seed: null, isLost: false, problems: [] as string[] };
   if (!target.hasOrderer) return result;
@@ -93,7 +93,12 @@ function planSeed(target: Target, facts: Facts, { seed, signingKey }: Desired) {
     : { ...result, isLost: true };
 }
 
-function planCertificate(target: Target, facts: Facts, desired: Desired, isRequested: boolean) {
+function planCertificate(
+  target: MachineTarget,
+  facts: Facts,
+  desired: Desired,
+  isRequested: boolean,
+) {
   const result = { reason: null, problems: [] as string[], warnings: [] as string[] };
   if (!target.runsNats) return result;
   const fault = findCertificateFault(facts.tls, target.host, desired.authorities, desired.nowMs);
@@ -104,7 +109,7 @@ function planCertificate(target: Target, facts: Facts, desired: Desired, isReque
 }
 
 export function planMachine(
-  target: Target,
+  target: MachineTarget,
   facts: Facts,
   desired: Desired,
   options: PlanOptions,

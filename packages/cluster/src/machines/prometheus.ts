@@ -7,7 +7,7 @@ import { readTextOrFail, writeIfDifferent } from '@cairn/toolkit';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import type { Observer } from '../observer.ts';
 import { variablesOf } from './environment.ts';
-import type { Target } from './layout.ts';
+import type { MachineTarget } from './layout.ts';
 import type { Package } from './package.ts';
 
 /** The relative path is the same from `src/machines` and `dist/machines`. */
@@ -23,7 +23,10 @@ export function ensurePrometheusFiles({ prometheusDirectory }: ClusterDirectory)
 }
 
 /** Prometheus notices a change of this file by itself. */
-export function writeTargets(clusterDir: ClusterDirectory, targets: readonly Target[]): void {
+export function writeTargets(
+  clusterDir: ClusterDirectory,
+  targets: readonly MachineTarget[],
+): void {
   const groups = targets
     .filter(({ hasOrderer }) => hasOrderer)
     .map(({ name, host }) => ({

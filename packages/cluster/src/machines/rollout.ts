@@ -30,7 +30,7 @@ import type { ClusterDirectory } from '../directory/paths.ts';
 import { issueCertificate } from './certificates.ts';
 import { checkSettings } from './environment.ts';
 import { inspectMachine } from './inspect.ts';
-import { dataPathOf, filesOf, type Service, type Target, unitOf } from './layout.ts';
+import { dataPathOf, filesOf, type MachineTarget, type Service, unitOf } from './layout.ts';
 import { canRunTogether, installPackage, type Package, readPackage } from './package.ts';
 import { type MachinePlan, type PlanOptions, planMachine } from './plan.ts';
 import { writeAlertRules, writeTargets } from './prometheus.ts';
@@ -52,7 +52,7 @@ export interface RolloutOptions extends PlanOptions {
 }
 
 /** Returns the machines that still have work. A retired orderer's machine may still run NATS. */
-export function targetsOf(clusterDir: ClusterDirectory): Target[] {
+export function targetsOf(clusterDir: ClusterDirectory): MachineTarget[] {
   const orderers = requireClusterFile(clusterDir).orderers.map(({ name }) => name);
   return requireMachines(clusterDir)
     .map((machine) => ({ ...machine, hasOrderer: orderers.includes(machine.name) }))
@@ -101,7 +101,7 @@ export class Rollout {
       targets.push({ ...candidate, hasOrderer: false });
     const natsHosts = targets.filter(({ runsNats }) => runsNats).map(({ host }) => host);
     const [plans, failures] = [[] as MachinePlan[], new Map<string, unknown>()];
-    const refusals: string[] = [];
+    const rejections: string[] = [];
     for (const { name } of recorded.filter((it) => it.hasOrderer)) checkSettings(clusterDir, name);
     for (const target of targets) {
       observer.onProgress(`${target.name}: checking ${target.host}`);
@@ -110,12 +110,12 @@ export class Rollout {
       } catch (error) {
         const { code, message } = describeFailure(error);
         if (code === 'UNREACHABLE') failures.set(target.name, error);
-        else if (code === 'DEPLOY_FAILED') refusals.push(message);
+        else if (code === 'DEPLOY_FAILED') rejections.push(message);
         else throw error;
       }
     }
     const problems = [
-      ...refusals,
+      ...rejections,
       ...findAliases(plans),
       ...plans.flatMap((it) => it.problems),
       ...findSkippedReleases(plans, release),
@@ -280,7 +280,7 @@ export class Rollout {
 }
 
 async function planTarget(
-  target: Target,
+  target: MachineTarget,
   {
     release,
     natsHosts,

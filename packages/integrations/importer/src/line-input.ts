@@ -17,12 +17,12 @@ import { TotalsDetector } from './compat/totals.ts';
 import { InputError, unreadable } from './input-error.ts';
 import {
   AmbiguousInput,
+  type ByteChunks,
   explainAmbiguity,
   type Format,
   RecordReader,
   type Rows,
   type Source,
-  type Texts,
 } from './records.ts';
 
 export interface LineOptions extends Format {
@@ -46,7 +46,7 @@ export interface LineInput {
   /** Warnings about the input. */
   readonly notes: readonly string[];
   /** Reads the whole input as UTF-8, any number of times. Null for a pipe. */
-  readonly texts: (() => Texts) | null;
+  readonly texts: (() => ByteChunks) | null;
   /** Yields the records to submit. For a pipe, call this only once. */
   records(): Rows;
   /** Returns the reader of the most recent pass over the records. */
@@ -121,7 +121,7 @@ class Input {
     this.reader = new RecordReader(source, options);
   }
 
-  async *records(texts: Texts, again: (() => Texts) | null): Rows {
+  async *records(texts: ByteChunks, again: (() => ByteChunks) | null): Rows {
     this.reader = new RecordReader(this.#source, this.#options);
     let sample: Buffer | null = null;
     async function* observed(input: Input) {

@@ -18,7 +18,7 @@ import { contentIds, type IdOf, lineId, prefixIds } from './import-ids.ts';
 import { ImportPlan, type SimilarChoice } from './import-plan.ts';
 import { LedgerLookup } from './ledger-lookup.ts';
 import type { LineInput } from './line-input.ts';
-import type { Format, Texts } from './records.ts';
+import type { ByteChunks, Format } from './records.ts';
 
 export interface ImportOptions extends Format {
   readonly idPrefix?: string | undefined;
@@ -96,7 +96,7 @@ async function chooseIds(
 }
 
 /** Returns the first multi-line record, or null if there is none or the text is not CSV. */
-async function firstMultilineRecord(texts: Texts, name: string): Promise<Line | null> {
+async function firstMultilineRecord(texts: ByteChunks, name: string): Promise<Line | null> {
   try {
     for await (const record of recordsOf(linesOf(texts), name)) {
       if (record.bytes.includes(0x0a)) return record;

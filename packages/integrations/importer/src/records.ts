@@ -18,7 +18,7 @@ import { classifyJson, jsonRecordsOf } from './json-records.ts';
 import { SUSPECTED_HEADER, TableShape } from './table-shape.ts';
 
 export type Rows = AsyncGenerator<Line>;
-export type Texts = AsyncIterable<Buffer> | Iterable<Buffer>;
+export type ByteChunks = AsyncIterable<Buffer> | Iterable<Buffer>;
 
 /**
  * How to split the input. If it looks like CSV or JSON, or seems to have a header row, the matching
@@ -188,7 +188,7 @@ export class RecordReader {
    * Yields the non-blank records after the header rows. Throws an `AmbiguousInput` before the first
    * ambiguous record.
    */
-  async *records(texts: Texts): Rows {
+  async *records(texts: ByteChunks): Rows {
     const { records } = this.#format;
     const readRows = records === undefined ? checkedLines : lineReaders[records];
     const rows = readRows(this.#linesOf(this.#inspectRecords(texts)), this.#source.name);
@@ -256,14 +256,14 @@ export class RecordReader {
     );
   }
 
-  #linesOf(texts: Texts): AsyncIterable<Line> {
+  #linesOf(texts: ByteChunks): AsyncIterable<Line> {
     const { records } = this.#format;
     if (records === 'lines') return linesOf(texts);
     const isData = records !== undefined || this.#source.isTable;
     return stripCodeFence(linesOf(texts), isData ? FENCE : DATA_FENCE);
   }
 
-  async *#inspectRecords(texts: Texts): AsyncGenerator<Buffer, void, undefined> {
+  async *#inspectRecords(texts: ByteChunks): AsyncGenerator<Buffer, void, undefined> {
     let isFirst = true;
     this.headerRows = this.#format.headerRows ?? 0;
     for await (const text of texts) {
@@ -351,7 +351,7 @@ function describeChoices(
  */
 export async function explainAmbiguity(
   ambiguity: AmbiguousInput,
-  open: () => Texts,
+  open: () => ByteChunks,
   isComplete: boolean,
   source: Source,
   given: Format,

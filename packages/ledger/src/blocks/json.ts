@@ -12,7 +12,7 @@ import { type Block, type BlockHead, type BlockKind, encodeHeader } from './bloc
 import { transactionAt } from './body.ts';
 import { encodeBodyTransaction, type Transaction } from './transaction.ts';
 
-export interface BlockNaming {
+export interface BlockJsonContext {
   readonly channel: ChannelName;
   readonly channelId: Hash;
   /** Maps a node id to a name, as `nodeNameOf` does. Returns null for block 0's proposer, 0. */
@@ -61,14 +61,14 @@ export interface BlockJson extends HeaderJson {
 }
 
 /** Returns the JSON of a block without its transactions, as sent in events. */
-export function jsonOfHeader(head: BlockHead, naming: BlockNaming): HeaderJson {
+export function jsonOfHeader(head: BlockHead, naming: BlockJsonContext): HeaderJson {
   return Object.assign(jsonOfUnsignedHeader(head, naming), { signature: toHex(head.signature) });
 }
 
 /** Returns the fields that the block's hash authenticates. */
 export function jsonOfUnsignedHeader(
   { header, hash }: BlockHead,
-  naming: BlockNaming,
+  naming: BlockJsonContext,
 ): Omit<HeaderJson, 'signature'> {
   return {
     channel: naming.channel,
@@ -89,7 +89,7 @@ export function jsonOfUnsignedHeader(
   };
 }
 
-export function jsonOfBlock(block: Block, naming: BlockNaming): BlockJson {
+export function jsonOfBlock(block: Block, naming: BlockJsonContext): BlockJson {
   const transactions = Array.from({ length: block.body.count }, (_, i) =>
     jsonOfTransaction(transactionAt(block.body, i)),
   );

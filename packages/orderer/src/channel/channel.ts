@@ -19,7 +19,7 @@
  */
 
 import {
-  type BlockNaming,
+  type BlockJsonContext,
   type ChannelConfig,
   type ConfigAt,
   type OrdererName,
@@ -664,7 +664,7 @@ export class Channel {
   readonly name: string;
   readonly identity: ChannelIdentity;
   /** The names that the JSON form of a block uses in place of ids. */
-  readonly naming: BlockNaming;
+  readonly naming: BlockJsonContext;
   readonly repair: ChannelRepair;
   readonly membership: Membership;
   readonly quorum: QuorumHealth;

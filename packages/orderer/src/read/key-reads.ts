@@ -17,6 +17,9 @@ import { whenCaughtUp } from './transaction.ts';
 
 /** The limit on unfinished pages in memory. Beyond it, a page ends after its first block. */
 export const OPEN_KEY_PAGES_MAX = 64;
+
+/** An open page can take another block. A truncated page omits versions that the query matches. */
+type PageState = 'open' | 'complete' | 'truncated';
 /** Only a page with a single entry can be larger. */
 const PAGE_BYTES_MAX = 256 * 1024;
 /** An upper bound on an entry's JSON without the payload and the tree path. */
@@ -87,9 +90,9 @@ export class KeyRead {
     const newestBlock = Math.max(0, ...located.positions.map(({ block }) => block));
     // A failure to read the first block fails the request. Later failures truncate the page.
     respondWhenVisible(this.#reader, newestBlock, () => {
-      const isTruncated = context.prefetcher.attempt('random', () => this.#addBlock(located));
-      if (isTruncated !== null || !keyPages.take(user)) this.#respond(isTruncated ?? true);
-      else this.#continue(located, deadlineMs);
+      const page = context.prefetcher.attempt('random', () => this.#addBlock(located));
+      if (page === 'open' && keyPages.take(user)) this.#continue(located, deadlineMs);
+      else this.#respond(page !== 'complete');
     });
   }
 
@@ -103,38 +106,35 @@ export class KeyRead {
     const next = (): void => this.#continue(located, deadlineMs);
     slices.resume(user, () => {
       const leftMs = deadlineMs - clock.monotonicMs();
-      let isTruncated: boolean | null;
+      let page: PageState = 'truncated';
       try {
-        isTruncated =
-          leftMs > 0 ? context.prefetcher.attempt('random', () => this.#addBlock(located)) : true;
+        if (leftMs > 0) page = context.prefetcher.attempt('random', () => this.#addBlock(located));
       } catch (error) {
         const fetched = (failure: unknown) => (failure === null ? next() : finish(true));
         return fetchMissing(context, error, this.#reader, leftMs, fetched);
       }
-      if (isTruncated === null) next();
-      else finish(isTruncated);
+      if (page === 'open') next();
+      else finish(page === 'truncated');
     });
   }
 
-  /**
-   * Adds the versions of the next block. Returns null if the page can continue, and otherwise
-   * whether it is truncated. Adds nothing if it throws.
-   */
-  #addBlock({ positions, isTruncated }: LocatedVersions): boolean | null {
+  /** Adds the versions of the next block to the page. Adds nothing if it throws. */
+  #addBlock({ positions, isTruncated }: LocatedVersions): PageState {
     const { keys, certification } = this.#reader.context.channel;
     const rest = positions.slice(this.#entries.length);
     const number = rest[0]?.block;
-    if (number === undefined || keys.isPastEnd(this.#query, number)) return false;
+    if (number === undefined || keys.isPastEnd(this.#query, number)) return 'complete';
     const end = rest.findIndex(({ block }) => block !== number);
     const entries = keys.prove(this.#query.key, number, end < 0 ? rest : rest.slice(0, end));
     const path = this.#treeSize === null ? null : certification.pathOf(number, this.#treeSize);
     if (path !== null) entries[0] = { ...entries[0]!, treePath: toBase64(concatBytes(...path)) };
     for (const entry of entries) {
       this.#bytes += entry.payload.length + (entry.treePath?.length ?? 0) + ENTRY_OVERHEAD_BYTES;
-      if (this.#bytes > PAGE_BYTES_MAX && this.#entries.length > 0) return true;
+      if (this.#bytes > PAGE_BYTES_MAX && this.#entries.length > 0) return 'truncated';
       this.#entries.push(entry);
     }
-    return end < 0 ? isTruncated : null;
+    if (end >= 0) return 'open';
+    return isTruncated ? 'truncated' : 'complete';
   }
 
   #respond(truncated: boolean): void {

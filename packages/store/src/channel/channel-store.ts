@@ -32,7 +32,7 @@ import {
 } from '../format/reading.ts';
 import {
   CODECS,
-  FORMAT_VERSION_CUT,
+  FORMAT_VERSION_PRUNED,
   FORMAT_VERSION_RUNS,
   type KeptRecord,
   type LogRecord,
@@ -263,7 +263,7 @@ export class StoredChannel implements CatalogEntry {
     // Older releases can add blocks to their id index only from this disk. If a block that their
     // index lacks is pruned, raise the store format so that they reject the store.
     const isInLegacyIndex = next <= this.#durable.legacyIndex.mark + 1;
-    const format = isInLegacyIndex ? FORMAT_VERSION_CUT : FORMAT_VERSION_RUNS;
+    const format = isInLegacyIndex ? FORMAT_VERSION_PRUNED : FORMAT_VERSION_RUNS;
     const more = [...old.operations, ...this.#ports.requireFormat(format)];
     this.#writeKept({ ...this.#issuedKept, kept: next }, more, () => {
       old.written();

@@ -21,8 +21,14 @@ import { StoreError } from '../errors.ts';
 import { putStore, readCatalog, requireStoreRecord } from '../format/catalog.ts';
 import { legacyIndexKey, TABLES } from '../format/keys.ts';
 import { readChannelState } from '../format/reading.ts';
-import { FORMAT_VERSION, FORMAT_VERSION_CUT, FORMAT_VERSION_RUNS } from '../format/records.ts';
-import { damagedIndex, idOfRecord, putChecked, readChecked, recordEnd } from '../id-index/pages.ts';
+import { FORMAT_VERSION, FORMAT_VERSION_PRUNED, FORMAT_VERSION_RUNS } from '../format/records.ts';
+import {
+  damagedIndex,
+  idOfRecord,
+  putWithChecksum,
+  readChecked,
+  recordEnd,
+} from '../id-index/pages.ts';
 import { prepareDirectory } from '../lmdb/data-directory.ts';
 import { removeUnfinished } from '../lmdb/partial-copies.ts';
 import { openLmdbDisk } from '../open-disk.ts';
@@ -138,7 +144,7 @@ export function* downgradeSteps(
     }
     last.push(putState(channel.slot, { ...state, legacyIndex: { ...legacyIndex, mark } }));
   }
-  const format = hasPrunedBlocks(disk) ? FORMAT_VERSION_CUT : FORMAT_VERSION;
+  const format = hasPrunedBlocks(disk) ? FORMAT_VERSION_PRUNED : FORMAT_VERSION;
   if (last.length === 0 && format === store.formatVersion) return;
   yield { operations: [...last, putFormat(format)], converted: total, total };
 }
@@ -236,6 +242,6 @@ function* buildLegacyPagePuts(slot: number, lower: string, records: RecordsById)
     const bound = ids[from - 1] ?? lower;
     const page = new ByteWriter().u8(bound.length).ascii(bound).u16(own.length);
     for (const id of own) page.put(records.get(id)!);
-    yield putChecked(legacyIndexKey(slot, own.at(-1)!), Buffer.from(page.u32(0).finish()));
+    yield putWithChecksum(legacyIndexKey(slot, own.at(-1)!), Buffer.from(page.u32(0).finish()));
   }
 }

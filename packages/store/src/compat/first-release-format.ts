@@ -8,7 +8,7 @@
  *   channel state  loses the snapshot fields, which were never used
  *   table I        is deleted; it identified other members' directories by their random bytes
  *
- * I1  The migration is one disk transaction, and keeps each old record under `formerKey`.
+ * I1  The migration is one disk transaction, and keeps each old record under `preMigrationKey`.
  * I2  A channel's data gets the directory number that its configuration implies (`directoryOfKey`),
  *     and thus keeps its vote, only if it has a log. A last index of 1 means that the data was
  *     lost, including earlier votes and acknowledgements, so the channel gets a number that appears
@@ -20,7 +20,7 @@ import { type Disk, type DiskOperation, remove } from '../disk.ts';
 import { assert, StoreError } from '../errors.ts';
 import {
   channelKey,
-  formerKey,
+  preMigrationKey,
   singletonKey,
   storeKey,
   TABLES,
@@ -79,7 +79,7 @@ export function migrationOf(disk: Disk, { known, fresh }: DirectoryNumbers): Dis
   const { channelCount } = readIntact(disk, storeKey(), firstStore)!;
   const operations: DiskOperation[] = [];
   const replace = <T>(key: Uint8Array, form: Codec<T>, value: T): void => {
-    const former = { type: 'put', key: formerKey(key), value: disk.get(key)! } as const;
+    const former = { type: 'put', key: preMigrationKey(key), value: disk.get(key)! } as const;
     operations.push(former, put(key, form, value));
   };
   const store = { formatVersion: FORMAT_VERSION, directory: known, channelCount, starts: 0 };
@@ -95,7 +95,7 @@ export function migrationOf(disk: Disk, { known, fresh }: DirectoryNumbers): Dis
       replace(key, CODECS.channel, { ...channel, directory, isLeft: false });
     }
     for (const { key, value } of readAllIn(disk, tableRange(slot, MEMBER_DIRECTORIES_TABLE))) {
-      operations.push({ type: 'put', key: formerKey(key), value }, remove(key));
+      operations.push({ type: 'put', key: preMigrationKey(key), value }, remove(key));
     }
   }
   return operations;

@@ -12,9 +12,9 @@ import { StoreError } from '../errors.ts';
 import { readCatalog, readStoreRecord } from '../format/catalog.ts';
 import {
   channelKey,
-  formerKey,
-  formerRange,
   numberedKey,
+  preMigrationKey,
+  preMigrationRange,
   singletonKey,
   storeKey,
   TABLES,
@@ -36,7 +36,7 @@ const FIRST_DOCUMENT_END = '"version":1}';
  */
 export function planFirstReleaseReturn(disk: Disk): DiskOperation[] {
   const store = readStoreRecord(disk);
-  const savedRecords = readAllIn(disk, formerRange());
+  const savedRecords = readAllIn(disk, preMigrationRange());
   if (store === null || savedRecords.length === 0) {
     throw rollbackError('it was not written by that release');
   }
@@ -48,14 +48,14 @@ export function planFirstReleaseReturn(disk: Disk): DiskOperation[] {
   );
   const replaced = [storeKey(), ...catalogEntries.map(({ slot }) => channelKey(slot))];
   const isIntact = savedRecords.every(({ key, value }) => hasValidChecksum(key.subarray(1), value));
-  if (!isIntact || replaced.some((key) => disk.get(formerKey(key)) === undefined)) {
+  if (!isIntact || replaced.some((key) => disk.get(preMigrationKey(key)) === undefined)) {
     throw rollbackError('a record that the migration saved is damaged or missing');
   }
   const kept = savedRecords.map(({ key, value }): DiskOperation => {
     return { type: 'put', key: key.subarray(1), value };
   });
   // Deletes prepared channels, growth statistics, peer start records and the saved old records.
-  const later = removalsOf(disk, { from: Uint8Array.of(3), to: formerRange().to });
+  const later = removalsOf(disk, { from: Uint8Array.of(3), to: preMigrationRange().to });
   return [...kept, ...states, ...later];
 }
 

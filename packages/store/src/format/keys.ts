@@ -24,7 +24,7 @@ const CHANNEL = 0x02;
 const PREPARED = 0x03;
 const GROWTH = 0x04;
 const PEER = 0x05;
-const FORMER = 0x06;
+const PRE_MIGRATION = 0x06;
 const SCRUB = 0x07;
 const WITHDRAWN = 0x08;
 const ANNOUNCEMENT = 0x09;
@@ -83,8 +83,8 @@ export const preparedKey = (name: string): Uint8Array =>
 export const peerKey = (orderer: string): Uint8Array =>
   new ByteWriter().u8(PEER).ascii(orderer).finish();
 
-export const formerKey = (key: Uint8Array): Uint8Array =>
-  new ByteWriter().u8(FORMER).put(key).finish();
+export const preMigrationKey = (key: Uint8Array): Uint8Array =>
+  new ByteWriter().u8(PRE_MIGRATION).put(key).finish();
 
 /** Returns the range of all keys with the prefix `from`, whose last byte must not be 255. */
 function prefixRange(from: Uint8Array): { from: Uint8Array; to: Uint8Array } {
@@ -93,7 +93,7 @@ function prefixRange(from: Uint8Array): { from: Uint8Array; to: Uint8Array } {
   return { from, to };
 }
 
-export const formerRange = () => prefixRange(Uint8Array.of(FORMER));
+export const preMigrationRange = () => prefixRange(Uint8Array.of(PRE_MIGRATION));
 export const preparedRange = () => prefixRange(Uint8Array.of(PREPARED));
 export const withdrawnRange = () => prefixRange(Uint8Array.of(WITHDRAWN));
 export const tableRange = (slot: number, table: number) =>
@@ -106,7 +106,7 @@ export const isInTable = (key: Uint8Array, table: Table): boolean =>
 
 /** Blocks and pre-migration copies are the only records that do not end with their own checksum. */
 export const hasOwnChecksum = (key: Uint8Array): boolean =>
-  key[0] !== FORMER && !isInTable(key, TABLES.block);
+  key[0] !== PRE_MIGRATION && !isInTable(key, TABLES.block);
 
 export const preparedNameOf = (key: Uint8Array): string =>
   Buffer.from(key.subarray(1)).toString('latin1');

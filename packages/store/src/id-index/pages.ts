@@ -49,7 +49,7 @@ export function readChecked(
 }
 
 /** Writes the checksum into the last four bytes of `value`, without copying the rest. */
-export function putChecked(key: Uint8Array, value: Buffer): DiskOperation {
+export function putWithChecksum(key: Uint8Array, value: Buffer): DiskOperation {
   const end = value.length - CHECKSUM_BYTES;
   value.writeUInt32LE(crc32(value.subarray(0, end), crc32(key)), end);
   return { type: 'put', key, value };

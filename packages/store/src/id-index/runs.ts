@@ -13,7 +13,7 @@ import type { DiskOperation } from '../disk.ts';
 import { numberedKey, TABLES } from '../format/keys.ts';
 import { CHECKSUM_BYTES } from '../format/records.ts';
 import type { IdHash } from './hash.ts';
-import { blockOfRecord, putChecked, recordEnd } from './pages.ts';
+import { blockOfRecord, putWithChecksum, recordEnd } from './pages.ts';
 
 export interface Run {
   /** The number of the first segment. It identifies the run, because numbers are never reused. */
@@ -159,8 +159,8 @@ export function buildSegments(
     const own = entries.subarray(end - counts[segment]! * ENTRY_BYTES, end + CHECKSUM_BYTES);
     const filter = filters.subarray(segment * filterStride, (segment + 1) * filterStride);
     operations.push(
-      putChecked(numberedKey(slot, TABLES.indexEntries, number), own),
-      putChecked(numberedKey(slot, TABLES.indexFilter, number), filter),
+      putWithChecksum(numberedKey(slot, TABLES.indexEntries, number), own),
+      putWithChecksum(numberedKey(slot, TABLES.indexFilter, number), filter),
     );
   }
   return { operations, count: counts.reduce((sum, count) => sum + count, 0) };

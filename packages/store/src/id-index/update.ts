@@ -28,7 +28,13 @@ import {
   type Merge,
   putManifest,
 } from './manifest.ts';
-import { buildPages, type IndexTable, isIndexDamage, putChecked, readChecked } from './pages.ts';
+import {
+  buildPages,
+  type IndexTable,
+  isIndexDamage,
+  putWithChecksum,
+  readChecked,
+} from './pages.ts';
 import {
   buildSegments,
   countSegments,
@@ -133,7 +139,7 @@ export class IndexUpdate {
     const pages = buildPages(sources).map((page, at) => {
       const number = before.nextPage + at;
       const key = numberedKey(this.#channel.slot, TABLES.indexPage, number);
-      this.#operations.push(putChecked(key, page));
+      this.#operations.push(putWithChecksum(key, page));
       return { number, records: page.subarray(0, -CHECKSUM_BYTES) };
     });
     const count = this.#addRun(entriesOf(pages, new IdHash(before.hashKey), mark));

@@ -19,7 +19,7 @@ import {
   write,
 } from './der.ts';
 import { curveOrderOf, encodeLowS, readSignature } from './ecdsa.ts';
-import { isEd25519, isSigned, requireRegularPoint } from './signatures.ts';
+import { isEd25519, isSigned, requireCanonicalLargeOrderPoint } from './signatures.ts';
 
 /** The features that depend on the capabilities of a channel. */
 export interface Features {
@@ -145,7 +145,7 @@ function unitsIn(subject: Buffer): string[] {
 
 function readPublicKey(info: Buffer, { isV3 }: Features): KeyObject {
   if (isV3 && info.toString('hex').startsWith(ED25519_KEY_HEADER)) {
-    requireRegularPoint(info.subarray(ED25519_KEY_HEADER.length / 2));
+    requireCanonicalLargeOrderPoint(info.subarray(ED25519_KEY_HEADER.length / 2));
     return createPublicKey({ key: info, format: 'der', type: 'spki' });
   }
   const parts = elementsOf(info);

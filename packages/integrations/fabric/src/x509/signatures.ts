@@ -21,7 +21,7 @@ const ED25519_SIGNATURE_BYTES = 64;
 export const isEd25519 = (key: KeyObject): boolean => key.asymmetricKeyType === 'ed25519';
 
 /** Throws `UnsupportedInput` if the 32 bytes are a noncanonical or small-order Ed25519 point. */
-export function requireRegularPoint(point: Buffer): void {
+export function requireCanonicalLargeOrderPoint(point: Buffer): void {
   const y = BigInt.asUintN(255, BigInt(`0x${Buffer.from(point).reverse().toString('hex')}`));
   if (y < PRIME && !SMALL_ORDER_YS.some((small) => y === small || y === PRIME - small)) return;
   throw new UnsupportedInput(
@@ -33,7 +33,7 @@ export function requireRegularPoint(point: Buffer): void {
 export function isSigned(data: Buffer, signature: Buffer, key: KeyObject): boolean {
   if (!isEd25519(key)) return ecdsa.isSigned(data, signature, key);
   if (signature.length !== ED25519_SIGNATURE_BYTES) return false;
-  requireRegularPoint(signature.subarray(0, ED25519_SIGNATURE_BYTES / 2));
+  requireCanonicalLargeOrderPoint(signature.subarray(0, ED25519_SIGNATURE_BYTES / 2));
   return verify(null, data, key, signature);
 }
 

@@ -10,7 +10,7 @@ import { createHash, type Hash } from 'node:crypto';
 import { type Line, linesOf } from '@cairn/toolkit';
 import { contentIds, type IdOf, lineId } from '../import-ids.ts';
 import { filterKnown, type LookupOptions, type Transactions } from '../ledger-lookup.ts';
-import { isBlank, type Rows, type Texts } from '../records.ts';
+import { type ByteChunks, isBlank, type Rows } from '../records.ts';
 
 /** 20 hex digits are 80 bits. */
 const ID_PREFIX_DIGITS = 20;
@@ -97,7 +97,7 @@ interface Lookup extends EarlierImport {
  * Yields the lookups that detect an earlier import. `firstLine` is the line of the first record.
  */
 async function* lookupsFor(
-  texts: Texts,
+  texts: ByteChunks,
   firstLine: number,
 ): AsyncGenerator<Lookup, void, undefined> {
   const plain = new TrimmedLinesHasher();
@@ -220,7 +220,7 @@ async function areAllKnown(
 /** Finds the earlier imports of an input. `records` yields the records to be submitted. */
 export async function findEarlierLines(
   channel: Transactions,
-  { texts, records }: { readonly texts: () => Texts; readonly records: () => Rows },
+  { texts, records }: { readonly texts: () => ByteChunks; readonly records: () => Rows },
   options: LookupOptions,
 ): Promise<EarlierLines> {
   const leading = await leadingRecordsOf(records());
