@@ -180,7 +180,8 @@ test('programs that start while all orderers are down report the cause', async (
 
 test('an event for a frozen channel reports the cause, and its retry is projected once', async () => {
   await cairn('channel', 'freeze', '-c', 'tenant-acme');
-  expect(await fail(RECORD_EVENT_4)).toMatch(/^OUTCOME_UNKNOWN \(FROZEN\)/);
+  // The outcome is unknown only if an attempt got no reply before the timeout.
+  expect(await fail(RECORD_EVENT_4)).toMatch(/^(FROZEN|OUTCOME_UNKNOWN \(FROZEN\)):/);
   await cairn('channel', 'unfreeze', '-c', 'tenant-acme');
   await run(RECORD_EVENT_4);
   await untilProjected('acme', 3);
