@@ -105,6 +105,8 @@ def follow(url, last_event_id, channel_id):
         try:
             with connect(url, last_event_id, channel_id) as response:
                 for event in read_events(response):
+                    if event.get("event") == "waiting":
+                        print("Waiting: {code}: {message}".format(**json.loads(event["data"])["error"]), file=sys.stderr)
                     if event.get("event") == "ended":
                         report(json.loads(event["data"]))
                     if event.get("event") == "transactions":

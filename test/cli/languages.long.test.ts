@@ -163,6 +163,18 @@ describe('an example program', () => {
       await expect(submitOnce(url)).rejects.toThrow(/OutcomeUnknown: .*HTTP 200/);
     }, 60_000);
 
+    test('prints the cause while a stream is waiting, and keeps reading', async () => {
+      const eventOf = (name: string, code: string) =>
+        `event: ${name}\ndata: {"error":{"code":"${code}","message":"Why.","retryable":false}}\n\n`;
+      const url = await startProxy((_, response) => {
+        response.writeHead(200, { 'content-type': 'text/event-stream' });
+        response.end(eventOf('waiting', 'NOT_AUTHENTICATED') + eventOf('ended', 'CHANNEL_REMOVED'));
+      });
+      await expect(runPython('follow.py', [url, 'mychannel', ':memory:'])).rejects.toThrow(
+        'Waiting: NOT_AUTHENTICATED: Why.\nRejected: CHANNEL_REMOVED',
+      );
+    }, 60_000);
+
     test('does not accept a login page as an empty stream', async () => {
       const url = await startProxy((_, response) => {
         response.writeHead(200, { 'content-type': 'text/html' }).end('<html>');
