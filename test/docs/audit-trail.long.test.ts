@@ -18,6 +18,7 @@ const page = readFileSync(join(checkout, 'docs/guides/audit-trail.md'), 'utf8');
 const steps = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text = '']) => text);
 const RECORD_EVENT_4 = 'node app.js record acme event-4 2026-12-03T09:00Z user-9 login';
 const started: GuardedProcess[] = [];
+let logCount = 0;
 let directory: GuardedDirectory;
 let postgres: PostgresServer;
 let projection: GuardedProcess;
@@ -38,7 +39,7 @@ async function start(script: string): Promise<GuardedProcess> {
   const shell = await startGuarded({
     command: 'bash',
     parameters: ['-ec', lines.join('\n')],
-    outputFile: pathOf(`step-${started.length}.log`),
+    outputFile: pathOf(`step-${logCount++}.log`),
     environment: {
       ...environmentWithoutSettings(),
       PATH: `${findPostgres()}:${process.env.PATH}`,
