@@ -69,6 +69,6 @@ USER 1000:1000
 EXPOSE 8080 9100
 STOPSIGNAL SIGTERM
 # Checks liveness, not readiness, because an orderer that waits for a quorum must not be restarted.
-HEALTHCHECK --interval=5s --timeout=3s --start-period=20s --retries=6 CMD ["node", "/opt/cairn/health.js"]
+HEALTHCHECK --interval=5s --timeout=15s --start-period=20s --retries=6 CMD ["node", "/opt/cairn/health.js"]
 ENTRYPOINT ["cairn"]
 CMD ["--help"]

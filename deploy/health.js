@@ -3,22 +3,27 @@
  * process responds. A command without listeners is healthy as long as it runs.
  *
  * The ports are read from the kernel, because they may come from a configuration file, an
- * environment variable or a flag. The optional argument is the process id, which is 1 in a
- * container.
+ * environment variable or a flag.
+ *
+ * Usage: health.js [PID | URL]
+ *
+ * PID is the process id, which is 1 in a container. With a URL, such as that of an orderer's
+ * /healthz, the check instead passes if the response has status 200.
  */
 import { once } from 'node:events';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { Agent, get } from 'node:http';
 import { connect } from 'node:net';
 
 const TIMEOUT_MS = 2_500;
 const LISTENING = '0A';
-const root = process.argv[2] ?? '1';
+const target = process.argv[2] ?? '1';
 
 /**
  * Returns the process and its children, because `docker run --init` starts the command as a child.
  */
 function processes() {
-  const isOurs = (id) => id === root || parentOf(id) === root;
+  const isOurs = (id) => id === target || parentOf(id) === target;
   return readdirSync('/proc').filter((name) => /^\d+$/.test(name) && isOurs(name));
 }
 
@@ -72,9 +77,11 @@ function listenersIn(table, sockets) {
     .map((fields) => parseAddress(fields[1]));
 }
 
-const sockets = new Set(processes().flatMap(socketsOf));
-const tables = ['tcp', 'tcp6'].filter((name) => readdirSync('/proc/net').includes(name));
-const listeners = tables.flatMap((name) => listenersIn(`/proc/net/${name}`, sockets));
+function findListeners() {
+  const sockets = new Set(processes().flatMap(socketsOf));
+  const tables = ['tcp', 'tcp6'].filter((name) => readdirSync('/proc/net').includes(name));
+  return tables.flatMap((name) => listenersIn(`/proc/net/${name}`, sockets));
+}
 
 /**
  * Connects, sends nothing, and waits for the process to close the connection in turn. The kernel
@@ -86,9 +93,18 @@ function probe(address) {
   return once(socket, 'end', { signal: AbortSignal.timeout(TIMEOUT_MS) });
 }
 
+async function requireSuccess(url) {
+  // Docker passes its proxy to every container. Only the default agent would use that proxy.
+  const request = get(url, { agent: new Agent(), signal: AbortSignal.timeout(TIMEOUT_MS) });
+  const [{ statusCode }] = await once(request, 'response');
+  if (statusCode !== 200) throw new Error(`${url} returned status ${statusCode}.`);
+}
+
 try {
-  await Promise.all(listeners.map(probe));
+  await (/^\d+$/.test(target) ? Promise.all(findListeners().map(probe)) : requireSuccess(target));
   process.exit(0);
-} catch {
+} catch (error) {
+  // `docker inspect` shows this output.
+  process.stderr.write(`${error.message}\n`);
   process.exit(1);
 }

@@ -69,14 +69,13 @@ x-orderer: &orderer
   # Checks readiness and not just liveness. `docker compose ps` shows the result, and `up --wait`
   # waits for it.
   healthcheck:
-    test:
-      - CMD
-      - node
-      - -e
-      - "fetch('http://127.0.0.1:9100/healthz').then((r) => process.exit(r.ok ? 0 : 1), () => process.exit(1))"
+    # Podman splits an argument at its spaces, so the check cannot be an inline program.
+    test: [CMD, node, /opt/cairn/health.js, "http://127.0.0.1:9100/healthz"]
     interval: 5s
-    timeout: 3s
-    start_period: 30s
+    # The timeout includes starting the check, which takes several seconds on a busy machine.
+    timeout: 15s
+    # On its first start, an orderer also waits for `founding`.
+    start_period: 2m
     retries: 3
   networks: [cairn]
 
@@ -113,7 +112,7 @@ x-nats: &nats
     # Docker passes its proxy to every container, and BusyBox ignores no_proxy.
     test: [CMD, wget, -Y, "off", -q, -O, /dev/null, "http://127.0.0.1:8222/healthz"]
     interval: 2s
-    timeout: 2s
+    timeout: 15s
     retries: 15
   networks: [cairn]
 

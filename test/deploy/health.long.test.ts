@@ -56,10 +56,13 @@ afterAll(async () => {
   await cluster?.close();
 });
 
-async function isHealthy(pid: number): Promise<boolean> {
+async function isHealthy(target: number | string): Promise<boolean> {
   try {
     const check = join(checkout, 'deploy', 'health.js');
-    await promisify(execFile)(process.execPath, [check, `${pid}`], { timeout: 30_000 });
+    // The check must bypass a proxy. This one answers no request for another server.
+    const proxy = { HTTP_PROXY: cluster.place('orderer1').http, NODE_USE_ENV_PROXY: '1' };
+    const options = { timeout: 30_000, env: proxy };
+    await promisify(execFile)(process.execPath, [check, `${target}`], options);
     return true;
   } catch {
     return false;
@@ -84,6 +87,13 @@ test.each([
 
 test('the check leaves no warning in the log of a Fabric adapter', () => {
   expect(adapterLog()).not.toMatch(/TLS/);
+});
+
+test('a URL is healthy only if it returns status 200', async () => {
+  await cluster.waitForLeader();
+  const { operations } = cluster.place('orderer1');
+  await until('the orderer is ready', () => isHealthy(`${operations}/healthz`));
+  expect(await isHealthy(`${operations}/missing`)).toBe(false);
 });
 
 test('a command without a listener is healthy while it runs', async () => {
