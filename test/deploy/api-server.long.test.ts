@@ -1,5 +1,5 @@
-/** Applies the overlays to a real kube-apiserver, and runs the manual's eviction loop against it. */
-import { cpSync, readFileSync } from 'node:fs';
+/** Applies the overlays to a real kube-apiserver, and runs the manual's procedures against it. */
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
@@ -8,6 +8,8 @@ import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-
 import { until } from '../support/until.ts';
 import { type ControlPlane, missingPrograms, startControlPlane } from './support/api-server.ts';
 import type { Manifest } from './support/manifests.ts';
+import { commandsIn } from './support/manual.ts';
+import { enableComponents, prepareOverlay } from './support/overlays.ts';
 
 const skipped = ` (skipped: ${missingPrograms.join(', ')} not installed; run "npm test -- --long --install")`;
 const page = readFileSync(join(checkout, 'docs', 'operations', 'upgrade.md'), 'utf8');
@@ -35,6 +37,9 @@ const definitionOf = (kind: string, plural = `${kind.toLowerCase()}s`) => ({
   },
 });
 
+const applyAll = (items: readonly object[]): string =>
+  `echo '${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}' | kubectl apply -f -`;
+
 describe.skipIf(missingPrograms.length > 0)(
   `a real kube-apiserver${missingPrograms.length > 0 ? skipped : ''}`,
   { timeout: 120_000 },
@@ -49,12 +54,6 @@ describe.skipIf(missingPrograms.length > 0)(
         cpSync(join(checkout, folder), join(directory.path, folder), { recursive: true, filter });
       }
       kubernetes = await startControlPlane(directory.path);
-      const items = ['ServiceMonitor', 'PrometheusRule'].map((kind) => definitionOf(kind));
-      const list = JSON.stringify({ apiVersion: 'v1', kind: 'List', items });
-      await kubernetes.run(`echo '${list}' | kubectl create -f -`);
-      await until('the definitions are established', () =>
-        kubernetes.run('kubectl get servicemonitors,prometheusrules').catch(() => null),
-      );
     }, 120_000);
 
     afterAll(async () => {
@@ -69,10 +68,29 @@ describe.skipIf(missingPrograms.length > 0)(
         ),
       ).items;
 
+    test('the production overlay needs the Prometheus Operator only for its monitoring', async () => {
+      const overlay = await prepareOverlay(join(directory.path, 'plain'), 'production', 5);
+      await kubernetes.run(`kubectl apply --server-side --filename '${overlay}/namespace.yaml'`);
+      const apply = `kubectl apply --server-side --dry-run=server --kustomize '${overlay}'`;
+      await expect(kubernetes.run(apply)).rejects.toThrow('ServiceMonitor');
+      const file = join(overlay, 'kustomization.yaml');
+      writeFileSync(file, readFileSync(file, 'utf8').replace('  - ../../monitoring\n', ''));
+      expect(await kubernetes.run(apply)).toContain('statefulset.apps/orderer');
+    });
+
+    async function defineOperatorResources(): Promise<void> {
+      const items = ['ServiceMonitor', 'PrometheusRule'].map((kind) => definitionOf(kind));
+      await kubernetes.run(applyAll(items));
+      await until('the definitions are established', () =>
+        kubernetes.run('kubectl get servicemonitors,prometheusrules').catch(() => null),
+      );
+    }
+
     test.each([
       ['development', 'cairn-development', 3],
       ['production', 'cairn', 5],
     ])('applies the %s overlay twice, and admits its pods', async (name, namespace, count) => {
+      await defineOperatorResources();
       const overlay = join(directory.path, 'deploy', 'kubernetes', 'overlays', name);
       const words = ['init', '--dir', join(overlay, 'cluster'), '--orderers', `${count}`];
       const made = await cairnHere([...words, '--channels-dir', join(checkout, 'channels')]);
@@ -94,6 +112,19 @@ describe.skipIf(missingPrograms.length > 0)(
         `kubectl -n ${namespace} get secret ${secretName} -o json`,
       );
       expect(atob(JSON.parse(stored).data[key])).toMatch(/^p[0-9a-f]{48}$/);
+    });
+
+    test('adds both components to a running deployment, and admits their pods', async () => {
+      const overlay = join(directory.path, 'deploy', 'kubernetes', 'overlays', 'production');
+      enableComponents(overlay, 'https', 'archiver');
+      const apply = `kubectl apply --server-side --validate=strict --kustomize '${overlay}'`;
+      expect(await kubernetes.run(apply)).not.toMatch(/warning/i);
+      const ports = 'kubectl -n cairn get service cairn -o jsonpath={.spec.ports[*].port}';
+      expect(await kubernetes.run(ports)).toBe('443');
+      await until(
+        'the archiver exists',
+        async () => (await podsOf('cairn', 'archiver')).length > 0,
+      );
     });
 
     /** Reports pods as running, as a kubelet would. */
@@ -189,12 +220,12 @@ describe.skipIf(missingPrograms.length > 0)(
           terminationGracePeriodSeconds: 0,
         },
       }));
-      const create = (items: readonly object[]) =>
-        `echo '${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}' | kubectl create -f -`;
       await kubernetes.run(
-        ['kubectl delete pods,nodes --all', create([...zones].map(nodeOf)), create(copies)].join(
-          '\n',
-        ),
+        [
+          'kubectl delete pods,nodes --all',
+          applyAll([...zones].map(nodeOf)),
+          applyAll(copies),
+        ].join('\n'),
       );
       const decided: Manifest[] = await until(
         'the scheduler has considered every pod',
@@ -228,6 +259,57 @@ describe.skipIf(missingPrograms.length > 0)(
         );
         expect(counts.sort()).toEqual(perZone);
       }
+    });
+
+    test('an orderer gets a new volume after the loss of its node, and the old one is kept', async () => {
+      const namespace = 'cairn-development';
+      const run = (script: string) =>
+        kubernetes.run(
+          `kubectl config set-context --current --namespace ${namespace} >/dev/null\n${script}`,
+          100_000,
+        );
+      const read = (resource: string, path: string) =>
+        run(`kubectl get ${resource} --ignore-not-found -o jsonpath={.${path}}`);
+      const nodeOfPod = () => read('pod orderer-3', 'spec.nodeName');
+      /** Adds a node with a local volume that is reserved for orderer3. */
+      const addNode = (index: number) => {
+        const node = nodeOf('a', index);
+        const { name } = node.metadata;
+        const onNode = { key: 'kubernetes.io/hostname', operator: 'In', values: [name] };
+        const spec = {
+          capacity: { storage: '1Gi' },
+          accessModes: ['ReadWriteOnce'],
+          persistentVolumeReclaimPolicy: 'Delete',
+          claimRef: { namespace, name: 'data-orderer-3' },
+          local: { path: '/data' },
+          nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [onNode] }] } },
+        };
+        const volume = { apiVersion: 'v1', kind: 'PersistentVolume', metadata: { name }, spec };
+        return run(`${applyAll([node, volume])}
+          kubectl taint node ${name} node.kubernetes.io/not-ready-`);
+      };
+      await addNode(100);
+      await until('the pod has a node', async () => (await nodeOfPod()) === 'node-a100', 60_000);
+      const status = { conditions: [{ type: 'Ready', status: 'Unknown' }] };
+      await run(
+        `kubectl patch node node-a100 --subresource status -p '${JSON.stringify({ status })}'`,
+      );
+
+      const functions = commandsIn('containers.md#stop-an-orderer-for-maintenance')[1];
+      const stopping = run(`${functions}stop_orderer 3`);
+      await until('the pod is stuck', async () => {
+        return (await read('pod orderer-3', 'metadata.deletionTimestamp')) !== '';
+      });
+      const [release] = commandsIn('containers.md#release-a-lost-kubernetes-node');
+      await run(`node=node-a100\n${release}`);
+      await stopping;
+      await until('a new pod exists', async () => (await read('pod orderer-3', 'kind')) !== '');
+      await run(`${functions}${commandsIn('containers.md#replace-a-lost-volume')[1]}`);
+
+      await addNode(101);
+      await until('the pod has moved', async () => (await nodeOfPod()) === 'node-a101', 60_000);
+      expect(await read('pvc data-orderer-3', 'spec.volumeName')).toBe('node-a101');
+      expect(await read('pv node-a100', 'spec.persistentVolumeReclaimPolicy')).toBe('Retain');
     });
   },
 );

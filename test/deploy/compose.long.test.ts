@@ -5,14 +5,14 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { temporaryFolder } from '../support/folder.ts';
-import { hasProgram } from '../support/programs.ts';
+import { dockerCompose, hasProgram } from '../support/programs.ts';
 import { composeFile } from './support/compose.ts';
 
 const options = { encoding: 'utf8', timeout: 60_000 } as const;
 
 test.runIf(hasProgram('docker-compose'))('docker-compose accepts the Compose file', () => {
   const parameters = ['--file', composeFile, 'config', '--quiet'];
-  expect(spawnSync('docker-compose', parameters, options)).toMatchObject({ status: 0, stderr: '' });
+  expect(spawnSync(dockerCompose, parameters, options)).toMatchObject({ status: 0, stderr: '' });
 });
 
 test.runIf(hasProgram('Prometheus'))("Prometheus's configuration is valid in its container", () => {

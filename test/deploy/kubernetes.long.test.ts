@@ -7,15 +7,17 @@ import { checkout } from '../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { hasProgram } from '../support/programs.ts';
 import { faultsOf, type Manifest, podOf } from './support/manifests.ts';
-import { kustomize, overlays, prepareOverlay } from './support/overlays.ts';
+import { enableComponents, kustomize, overlays, prepareOverlay } from './support/overlays.ts';
 
 describe.runIf(hasProgram('kubectl')).each(overlays)('the overlay %s', (overlay, count) => {
   let directory: GuardedDirectory;
+  let place: string;
   let manifests: Manifest[];
 
   beforeAll(async () => {
     directory = makeGuardedDirectory('cairn-kubernetes-');
-    manifests = kustomize(await prepareOverlay(directory.path, overlay, count));
+    place = await prepareOverlay(directory.path, overlay, count);
+    manifests = kustomize(place);
   });
   afterAll(() => directory?.remove());
 
@@ -32,6 +34,18 @@ describe.runIf(hasProgram('kubectl')).each(overlays)('the overlay %s', (overlay,
 
   test('matches the Kubernetes schemas', () => {
     expect(manifests.flatMap(faultsOf)).toEqual([]);
+  });
+
+  test("gives the components the overlay's namespace and image", () => {
+    enableComponents(place, 'https', 'archiver');
+    const all = kustomize(place);
+    expect(all.flatMap(faultsOf)).toEqual([]);
+    const set = find('StatefulSet', 'orderer');
+    const namespaces = new Set(all.map(({ metadata }) => metadata.namespace));
+    expect(namespaces).toEqual(new Set([undefined, set.metadata.namespace]));
+    const { image } = podOf(set).containers[0];
+    const archiver = all.map(podOf).find((pod) => pod?.containers[0].name === 'archiver');
+    expect(archiver.containers).toMatchObject([{ image }, { image }]);
   });
 
   test('refers only to resources that exist, all in one namespace', () => {

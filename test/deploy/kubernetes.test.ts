@@ -10,7 +10,7 @@ const source = (path: string): Manifest[] =>
 const written = [
   ...['base/nats.yaml', 'base/orderer.yaml', 'base/founding.yaml', 'monitoring/rules.yaml'],
   ...['monitoring/service-monitor.yaml', 'overlays/development/namespace.yaml'],
-  'overlays/production/namespace.yaml',
+  ...['overlays/production/namespace.yaml', 'components/archiver/archiver.yaml'],
 ];
 
 describe('the source manifests', () => {
@@ -41,9 +41,8 @@ describe('the source manifests', () => {
   });
 
   test('run nothing as root, with privileges, or with a writable root file system', () => {
-    const files = ['base/nats.yaml', 'base/orderer.yaml', 'base/founding.yaml'];
-    const pods = files.flatMap(source).flatMap((manifest) => podOf(manifest) ?? []);
-    expect(pods).toHaveLength(3);
+    const pods = written.flatMap(source).flatMap((manifest) => podOf(manifest) ?? []);
+    expect(pods).toHaveLength(4);
     for (const pod of pods) {
       expect(pod).toMatchObject({
         automountServiceAccountToken: false,

@@ -2,13 +2,13 @@
  * Secures the REST API of the container deployments as the manual says. A real orderer gets the
  * container's variables, and local directories stand in for its mounts.
  */
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { appendFileSync, cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { checkout } from '../docs/checkout.ts';
 import { makeAuthority } from '../support/authority.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
@@ -16,11 +16,8 @@ import { temporaryFolder } from '../support/folder.ts';
 import { hasProgram } from '../support/programs.ts';
 import { composeServices } from './support/compose.ts';
 import { faultsOf, podOf } from './support/manifests.ts';
-import { kustomize } from './support/overlays.ts';
-
-const manual = readFileSync(join(checkout, 'docs', 'operations', 'deploy.md'), 'utf8');
-const yamlAfter = (heading: string): string =>
-  /^```yaml\n([\s\S]*?)^```$/m.exec(manual.split(`\n### ${heading}\n`)[1]!)![1]!;
+import { yamlIn } from './support/manual.ts';
+import { enableComponents, kustomize, prepareOverlay } from './support/overlays.ts';
 
 const folder = temporaryFolder(afterAll);
 const authority = makeAuthority(folder);
@@ -36,7 +33,7 @@ beforeAll(async () => {
 });
 afterAll(() => cluster?.close());
 
-async function expectSecured(variables: Record<string, string>, host: string): Promise<void> {
+async function expectSecured(variables: Record<string, string>, ...hosts: string[]): Promise<void> {
   // The addresses, keys and data directory remain those of the test cluster.
   const relevant = Object.entries(variables)
     .filter(([name]) => /^CAIRN_(HOSTS|LOG_FILE|HTTP_\w+_FILE)$/.test(name))
@@ -44,9 +41,14 @@ async function expectSecured(variables: Record<string, string>, host: string): P
   await cluster.stop('orderer1');
   await cluster.start('orderer1', Object.fromEntries(relevant));
   await cluster.waitForLeader();
+  for (const host of hosts) await expectTokenRequired(host);
+}
+
+async function expectTokenRequired(host: string): Promise<void> {
+  const id = randomUUID();
   const submit = async (token: string): Promise<number> => {
     const base = cluster.place('orderer1').http.replace('http:', 'https:');
-    const headers = { Host: host, Authorization: `Bearer ${token}`, 'Idempotency-Key': host };
+    const headers = { Host: host, Authorization: `Bearer ${token}`, 'Idempotency-Key': id };
     const options = { method: 'POST', headers, ca: readFileSync(authority.caFile), agent: false };
     const sent = request(`${base}/v1/channels/mychannel/transactions`, options).end('hello');
     const [response] = await once(sent, 'response');
@@ -56,12 +58,12 @@ async function expectSecured(variables: Record<string, string>, host: string): P
   expect(await submit(readFileSync(here('/etc/cairn/keys/shop.token'), 'utf8').trim())).toBe(200);
   await expect
     .poll(() => cluster.process('orderer1').output())
-    .toMatch(new RegExp(`"user":"shop".*"id":"${host}","outcome":"committed"`));
+    .toMatch(new RegExp(`"user":"shop".*"id":"${id}","outcome":"committed"`));
 }
 
 test('Docker Compose serves HTTPS, requires tokens and logs access', async () => {
   const services = composeServices();
-  const overrides = parse(yamlAfter('With Docker Compose')).services;
+  const overrides = parse(yamlIn('deploy.md#with-docker-compose')).services;
   const orderers = Object.keys(services).filter((name) => name.startsWith('orderer'));
   expect(Object.keys(overrides)).toEqual(orderers);
   const variables = { ...services.orderer1!.environment, ...overrides.orderer1.environment };
@@ -70,12 +72,8 @@ test('Docker Compose serves HTTPS, requires tokens and logs access', async () =>
 
 test('Kubernetes serves HTTPS, requires tokens and logs access', async ({ skip }) => {
   skip(!hasProgram('kubectl'));
-  const filter = (path: string): boolean => !path.endsWith('/cluster');
-  cpSync(join(checkout, 'deploy'), join(folder, 'deploy'), { recursive: true, filter });
-  const overlay = join(folder, 'deploy', 'kubernetes', 'overlays', 'development');
-  const init = ['init', '--dir', join(overlay, 'cluster'), '--orderers', '3'];
-  await cairnHere([...init, '--channels-dir', join(checkout, 'channels')]);
-  appendFileSync(join(overlay, 'kustomization.yaml'), yamlAfter('On Kubernetes'));
+  const overlay = await prepareOverlay(folder, 'development', 3);
+  enableComponents(overlay, 'https');
   const manifests = kustomize(overlay);
   expect(manifests.flatMap(faultsOf)).toEqual([]);
 
@@ -88,5 +86,5 @@ test('Kubernetes serves HTTPS, requires tokens and logs access', async ({ skip }
     cpSync(join(cluster.directory, file), join(here(mountPath), file));
   }
   const pairs = env.map((each: { name: string; value?: string }) => [each.name, each.value]);
-  await expectSecured(Object.fromEntries(pairs), 'cairn');
+  await expectSecured(Object.fromEntries(pairs), 'cairn', 'ledger.example.com');
 });

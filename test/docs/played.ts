@@ -244,9 +244,9 @@ export const elsewhere: readonly Elsewhere[] = [
     commands: [
       /^cairn\(\)|reload_nats|(start|stop)_orderer|run_on_volume|^\(umask 077; |^volume=/,
       /channels\/payments\.yaml|^cairn orderer backup orderer3 --download backups$/,
+      /^docker compose|^cd deploy\/compose|^cairn user add archiver /,
     ],
   },
-  { where: 'a container engine', commands: [/^docker compose|^cd deploy\/compose/] },
   { where: 'a Kubernetes cluster', commands: [/^kubectl|deploy\/kubernetes/m] },
   { where: 'the npm registry', commands: [/npm publish/] },
 ];

@@ -28,25 +28,38 @@ function installWithApt(name, packages) {
   spawnSync('apt-get', parameters, options);
 }
 
+const cache = join(checkout, 'node_modules', '.cache');
+
+function installWithMicromamba(name, prefix, packages) {
+  if (!mayInstall || spawnSync('micromamba', ['--version']).status !== 0) return;
+  say(`Installing ${name}`);
+  const source = ['--override-channels', '--channel', 'conda-forge'];
+  const parameters = ['create', '--yes', '--quiet', '--prefix', prefix, ...source, ...packages];
+  spawnSync('micromamba', parameters, { stdio: 'inherit' });
+}
+
+/** Debian 12 has only Compose 1, which lacks `up --wait`. */
+function installCompose() {
+  const prefix = join(cache, 'compose');
+  if (existsSync(join(prefix, 'bin', 'docker-compose'))) return;
+  installWithMicromamba('docker-compose', prefix, ['docker-compose']);
+}
+
 /** Debian has no kube-apiserver, so the Kubernetes programs come from conda-forge. */
 function checkKubernetes() {
-  const prefix = join(checkout, 'node_modules', '.cache', 'kubernetes');
+  const prefix = join(cache, 'kubernetes');
   const programs = process.env.KUBERNETES_BIN ?? join(prefix, 'bin');
   const isInstalled = () => existsSync(join(programs, 'kube-apiserver'));
-  if (!isInstalled() && mayInstall && spawnSync('micromamba', ['--version']).status === 0) {
-    say('Installing kube-apiserver');
-    const source = ['--override-channels', '--channel', 'conda-forge'];
-    const packages = ['kubernetes-server', 'kubernetes-client', 'etcd'];
-    const parameters = ['create', '--yes', '--quiet', '--prefix', prefix, ...source, ...packages];
-    spawnSync('micromamba', parameters, { stdio: 'inherit' });
-  }
+  const packages = ['kubernetes-server', 'kubernetes-client', 'etcd'];
+  if (!isInstalled()) installWithMicromamba('kube-apiserver', prefix, packages);
   if (isInstalled()) return null;
   return 'kube-apiserver is not installed (--install needs micromamba for it): the manifests are not applied to a real API server';
 }
 
 /** Returns one message for each missing tool, which says which tests are skipped. */
 export async function findMissingTools() {
-  // This comes first, because it may install the kubectl that the list of programs refers to.
+  // These come first, because the list of programs refers to the files that they install.
+  installCompose();
   const kubernetes = checkKubernetes();
   const { hasProgram, programs } = await import('@cairn/test/support/programs');
   if (mayInstall) (await import('@cairn/grafana')).ensurePrometheus(process.env, say);

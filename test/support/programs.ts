@@ -13,6 +13,13 @@ export const kubernetesBin =
 
 export const kubectl = [join(kubernetesBin, 'kubectl')].find(existsSync) ?? 'kubectl';
 
+/** The first path is where `--install` puts Compose. The second is Docker's own plugin. */
+export const dockerCompose =
+  [
+    join(checkout, 'node_modules', '.cache', 'compose', 'bin', 'docker-compose'),
+    '/usr/libexec/docker/cli-plugins/docker-compose',
+  ].find(existsSync) ?? 'docker-compose';
+
 interface Program {
   /** A command that prints the version. */
   readonly probe: readonly [string, ...string[]];
@@ -44,7 +51,24 @@ export const programs = {
   strace: usual('strace', '5.3', 'the traces of disk writes'),
   faketime: usual('faketime', '0.9.8', 'orderers with wrong clocks'),
   gcc: usual('gcc', '8', 'the tests that intercept disk calls', 'gcc libc6-dev'),
-  'docker-compose': usual('docker-compose', '1.29', 'the validation of the Compose file'),
+  'docker-compose': {
+    // Debian's is too old, and conda-forge's prints no version. This option is new in 2.17.
+    probe: ['sh', '-c', '"$0" up --help | grep -qe --wait-timeout && echo 2.17', dockerCompose],
+    versionMin: '2.17',
+    neededFor: 'the tests of the Compose file',
+  },
+  podman: {
+    probe: ['sh', '-c', 'podman --version && command -v runc iptables catatonit'],
+    versionMin: '4.3',
+    packages: 'podman runc netavark aardvark-dns iptables catatonit',
+    neededFor: 'the tests of the Compose file without Docker',
+  },
+  busybox: {
+    probe: ['sh', '-c', 'busybox | head -n 1'],
+    versionMin: '1.30',
+    packages: 'busybox-static',
+    neededFor: 'the substitute images of the Compose tests',
+  },
   buildah: usual('buildah', '1.28', 'the build of the image without Docker'),
   debootstrap: usual('debootstrap', '1.0', 'the build of the image without Docker'),
   systemd: usual('systemd-analyze', '251', 'the validation of the systemd units', 'systemd'),

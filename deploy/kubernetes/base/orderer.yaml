@@ -88,7 +88,8 @@ spec:
               valueFrom:
                 fieldRef: { fieldPath: metadata.namespace }
             # The short and fully qualified names of the two services and the pods. Probes and
-            # Prometheus connect by IP address. Add the host name of your Ingress or load balancer.
+            # Prometheus connect by IP address. Add the host name of your Ingress or load balancer
+            # here, or in the component `https`.
             - name: CAIRN_HOSTS
               value: cairn,cairn.$(POD_NAMESPACE),*.orderer,*.orderer.$(POD_NAMESPACE),*.svc,*.svc.cluster.local
             - { name: CAIRN_HTTP_HOST, value: 0.0.0.0 }

@@ -1,6 +1,7 @@
 /**
  * A real Kubernetes control plane on loopback: etcd, kube-apiserver, the scheduler, and the
- * controllers for StatefulSets and disruption budgets. There are no kubelets, so tests set the status of pods.
+ * controllers for StatefulSets, disruption budgets, taints and claims. There are no kubelets, so tests
+ * set the status of pods.
  */
 import { execFile } from 'node:child_process';
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
@@ -103,7 +104,10 @@ export async function startControlPlane(directory: string): Promise<ControlPlane
     kubeconfig,
     'secure-port': 0,
     'leader-elect': 'false',
-    controllers: 'statefulset,disruption,serviceaccount,job',
+    controllers: [
+      ...['statefulset', 'disruption', 'serviceaccount', 'job', 'podgc'],
+      ...['taint-eviction-controller', 'persistentvolume-binder', 'pvc-protection'],
+    ].join(),
   });
   await start('kube-scheduler', { kubeconfig, 'secure-port': 0, 'leader-elect': 'false' });
   return { run, stop };

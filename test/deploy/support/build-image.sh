@@ -1,23 +1,30 @@
 #!/usr/bin/env bash
-# Usage: build-image.sh buildah|docker DIRECTORY
+# Usage: build-image.sh buildah|docker DIRECTORY [COMMIT]
 #
-# Builds the unmodified Dockerfile, and writes the image's files to DIRECTORY/root and its settings to
-# DIRECTORY/config.json. Run it as root, so that the files keep their owners.
+# Builds the unmodified Dockerfile, and saves the image cairn:checkout as DIRECTORY/checkout.tar. It also
+# writes the image's files to DIRECTORY/root and its settings to DIRECTORY/config.json. Run it as root, so
+# that the files keep their owners.
+#
+# With COMMIT, it builds that commit instead, and only saves the image cairn:COMMIT as DIRECTORY/COMMIT.tar.
 #
 # Docker pulls the base image. Buildah needs no image registry, because it gets a substitute: the same
 # Debian release from debootstrap, with the same major version of Node.js from conda-forge.
 set -euo pipefail
-builder=$1
+builder=$1 tag=${3:-checkout}
 mkdir -p "$2"
 work=$(cd "$2" && pwd)
 cd "$(dirname "$0")/../../.."
 
 build_with_docker() {
-  docker build --iidfile "$work/id" .
-  container=$(docker create "$(cat "$work/id")")
+  docker build --tag "cairn:$tag" .
+  docker save --output "$work/$tag.tar" "cairn:$tag"
+}
+
+unpack_with_docker() {
+  container=$(docker create "cairn:$tag")
   docker export "$container" | tar -C "$work/root" -x --numeric-owner
   docker rm "$container"
-  docker image inspect --format '{{json .Config}}' "$(cat "$work/id")" >"$work/config.json"
+  docker image inspect --format '{{json .Config}}' "cairn:$tag" >"$work/config.json"
 }
 
 buildah() { command buildah --root "$work/storage" --runroot "$work/run" "$@"; }
@@ -42,14 +49,27 @@ create_base_image() {
 build_with_buildah() {
   base=$(sed -n 's/^ARG NODE_IMAGE=//p' Dockerfile)
   buildah inspect --type image "$base" >/dev/null 2>&1 || create_base_image "$base"
-  buildah build --isolation chroot --pull-never --format docker --tag cairn:local .
-  container=$(buildah from --pull-never cairn:local)
+  buildah build --isolation chroot --pull-never --format docker --tag "cairn:$tag" .
+  buildah push --quiet "cairn:$tag" "docker-archive:$work/$tag.tar:docker.io/library/cairn:$tag"
+}
+
+unpack_with_buildah() {
+  container=$(buildah from --pull-never "cairn:$tag")
   cp -a "$(buildah mount "$container")/." "$work/root"
   buildah rm "$container"
-  buildah inspect --type image cairn:local |
+  buildah inspect --type image "cairn:$tag" |
     node -p 'JSON.stringify(JSON.parse(fs.readFileSync(0)).Docker.config)' >"$work/config.json"
 }
 
-rm -rf "$work/root" "$work/config.json"
-mkdir "$work/root"
-"build_with_$builder"
+rm -rf "$work/$tag.tar" "$work/context"
+if [ "$tag" = checkout ]; then
+  "build_with_$builder"
+  rm -rf "$work/root"
+  mkdir "$work/root"
+  "unpack_with_$builder"
+else
+  mkdir "$work/context"
+  git archive "$tag" | tar -C "$work/context" -x
+  cd "$work/context"
+  "build_with_$builder"
+fi

@@ -28,7 +28,7 @@ export type ComposeService = z.output<typeof serviceSchema>;
 export const composeFile = join(checkout, 'deploy', 'compose', 'compose.yaml');
 
 /** Returns the services with their YAML anchors resolved. */
-export function composeServices(file = composeFile): Readonly<Record<string, ComposeService>> {
-  const text = readFileSync(file, 'utf8');
+export function composeServices(): Readonly<Record<string, ComposeService>> {
+  const text = readFileSync(composeFile, 'utf8');
   return composeSchema.parse(parse(text, { merge: true })).services;
 }

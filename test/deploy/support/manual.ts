@@ -22,5 +22,9 @@ function sectionAt(link: string): string {
 const blocksIn = (markdown: string): string[] =>
   [...markdown.matchAll(/^ *```sh\n([\s\S]*?)^ *```$/gm)].map(([, commands = '']) => commands);
 
+/** Returns the first YAML block of a section. */
+export const yamlIn = (link: string): string =>
+  /^```yaml\n([\s\S]*?)^```$/m.exec(sectionAt(link))![1]!;
+
 /** Returns the shell blocks of a section. */
 export const commandsIn = (link: string): string[] => blocksIn(sectionAt(link));

@@ -1,6 +1,6 @@
 /** Prepares and renders the Kubernetes overlays as the deployment guide describes. */
 import { execFileSync } from 'node:child_process';
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
@@ -29,6 +29,13 @@ export async function prepareOverlay(
   const words = ['init', '--dir', join(place, 'cluster'), '--orderers', `${count}`];
   expect((await cairnHere([...words, '--channels-dir', channels])).exitCode).toBe(0);
   return place;
+}
+
+/** Uncomments the lines of components in an overlay. */
+export function enableComponents(overlay: string, ...names: string[]): void {
+  const file = join(overlay, 'kustomization.yaml');
+  const lines = new RegExp(`# (?=- \\S+/components/(${names.join('|')})$)`, 'gm');
+  writeFileSync(file, readFileSync(file, 'utf8').replace(lines, ''));
 }
 
 /** Renders a directory that has a `kustomization.yaml`. This needs no Kubernetes cluster. */

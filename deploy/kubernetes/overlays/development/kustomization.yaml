@@ -11,6 +11,10 @@ namespace: cairn-development
 resources:
   - namespace.yaml
   - ../../base
+# Optional features. Each needs a Secret first (docs/reference/containers.md).
+components:
+  # - ../../components/https
+  # - ../../components/archiver
 secretGenerator:
   - name: orderer-keys
     files:

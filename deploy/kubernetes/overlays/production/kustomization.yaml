@@ -14,7 +14,12 @@ namespace: cairn
 resources:
   - namespace.yaml
   - ../../base
+  # Requires the Prometheus Operator. Without it, remove this line and scrape port 9100 yourself.
   - ../../monitoring
+# Optional features. Each needs a Secret first (docs/reference/containers.md).
+components:
+  # - ../../components/https
+  # - ../../components/archiver
 secretGenerator:
   - name: orderer-keys
     files:

@@ -1,10 +1,11 @@
 /**
  * A stand-in for the manual's `kubectl` commands, and for the controllers and kubelets that act on
- * them. The real kubectl renders the overlay. Pod orderer-1 runs on the machine orderer1.
+ * them. The real kubectl renders the overlay. Pod orderer-1 runs on the machine orderer1, and
+ * the archiver on the machine archive.
  */
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { parseAllDocuments } from 'yaml';
 import type { Manifest } from '../manifests.ts';
@@ -13,7 +14,8 @@ import { commandFor, image, shell, start, stop, updateNats } from './runtime.ts'
 type Spec = Manifest['spec'];
 
 const APPLIED = '/mnt/applied.yaml';
-const createdFile = (name: string): string => `/mnt/configmap-${name}.json`;
+const createdFile = (kind: string, name: string): string =>
+  `/mnt/${kind.toLowerCase()}-${name}.json`;
 const claimOf = (number: string): string => `/mnt/claim-${number}`;
 const readJson = (path: string): Spec => JSON.parse(readFileSync(path, 'utf8'));
 
@@ -22,7 +24,7 @@ let applied: Manifest[] | undefined;
 /** `name` may omit the hash that Kustomize appends. */
 function find(kind: string, name: string): Manifest | undefined {
   applied ??= parseAllDocuments(readFileSync(APPLIED, 'utf8')).map((each) => each.toJS());
-  if (kind === 'ConfigMap' && existsSync(createdFile(name))) return readJson(createdFile(name));
+  if (existsSync(createdFile(kind, name))) return readJson(createdFile(kind, name));
   return applied.find((each) => each.kind === kind && each.metadata.name.startsWith(name));
 }
 
@@ -75,7 +77,10 @@ function prepareContainer(
   const environment: Record<string, string> = {};
   const expand = (text: string): string =>
     text.replace(/\$\((\w+)\)/g, (all, name) => environment[name] ?? all);
-  for (const { name, value, valueFrom } of container.env) {
+  for (const { configMapRef } of container.envFrom ?? []) {
+    Object.assign(environment, find('ConfigMap', configMapRef.name)!.data);
+  }
+  for (const { name, value, valueFrom } of container.env ?? []) {
     environment[name] = expand(value ?? fields[valueFrom.fieldRef.fieldPath] ?? '');
   }
   const { command = image.Entrypoint, args = [] } = container;
@@ -95,13 +100,15 @@ function prepareContainer(
 function scriptOf(pod: Pod): string {
   const { initContainers = [], containers } = pod.spec;
   const first = initContainers.map((container: Spec) => prepareContainer(pod, container));
-  return [...first, `exec ${prepareContainer(pod, containers[0])}`].join('\n');
+  const [main, ...others] = containers.map((container: Spec) => prepareContainer(pod, container));
+  return [...first, ...others.map((other: string) => `${other} &`), `exec ${main}`].join('\n');
 }
 
 /** Starts the missing pods and stops the surplus ones. A running pod keeps its old Secret. */
 function reconcile(): void {
   const set = find('StatefulSet', 'orderer')!;
-  for (let number = 1; existsSync(`/mnt/orderer${number}`); number++) {
+  const hosts = readFileSync('/etc/hosts', 'utf8');
+  for (let number = 1; hosts.includes(` orderer${number}\n`); number++) {
     const machine = `orderer${number}`;
     const isRunning = existsSync(`/mnt/${machine}.pid`);
     const isWanted = number <= set.spec.replicas;
@@ -111,6 +118,13 @@ function reconcile(): void {
     writeFileSync(`/mnt/pod-${number}.json`, JSON.stringify(pod));
     start(machine, scriptOf(pod));
   }
+  const archiver = find('StatefulSet', 'archiver');
+  if (archiver === undefined || existsSync('/mnt/archive.pid')) return;
+  start('archive', scriptOf(preparePod(archiver, 'archive')));
+}
+
+function create(kind: string, name: string, data: Record<string, string>): void {
+  writeFileSync(createdFile(kind, name), JSON.stringify({ data }), { flag: 'wx' });
 }
 
 const args = process.argv.slice(2);
@@ -128,8 +142,16 @@ const commands: Record<string, (...groups: string[]) => void> = {
   'create job \\S+ --from cronjob/(\\S+)': (name) =>
     shell(scriptOf(preparePod(find('CronJob', name)!))),
   'create configmap (\\S+) --from-literal (\\w+)=(\\w+)': (name, key, value) =>
-    writeFileSync(createdFile(name), JSON.stringify({ data: { [key]: value } }), { flag: 'wx' }),
-  'delete configmap (\\S+)': (name) => rmSync(createdFile(name)),
+    create('ConfigMap', name, { [key]: value }),
+  'create configmap (\\S+) --from-file (\\S+)': (name, path) =>
+    create('ConfigMap', name, { [basename(path)]: readFileSync(path, 'utf8') }),
+  'create secret generic (\\S+) --from-file (\\S+)': (name, path) =>
+    create('Secret', name, { [basename(path)]: readFileSync(path, 'base64') }),
+  'delete configmap (\\S+)': (name) => rmSync(createdFile('ConfigMap', name)),
+  'delete pod archiver-0': () => {
+    stop('archive');
+    reconcile();
+  },
   'delete pvc data-orderer-(\\d) --wait=false': (number) =>
     shell(`mv ${claimOf(number)} $(mktemp -d /mnt/released-XXXXXX)`),
   'delete pod orderer-(\\d)': (number) => {

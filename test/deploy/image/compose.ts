@@ -1,0 +1,231 @@
+/** Runs the Compose deployment with the real `docker compose` on a real engine. */
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { checkout } from '../../docs/checkout.ts';
+import { requireCommit } from '../../releases/released-code.ts';
+import { makeAuthority } from '../../support/authority.ts';
+import { temporaryFolder } from '../../support/folder.ts';
+import { type Engine, startEngine } from '../support/engine.ts';
+import { commandsIn, yamlIn } from '../support/manual.ts';
+import { Administrator, STEP_TIMEOUT_MS, testProcedures } from './procedures.ts';
+
+const EARLIER_RELEASE = '0.13.0';
+const MEMORY_LIMIT_BYTES = 2 * 1024 ** 3;
+
+const numbers = [1, 2, 3, 4, 5];
+const paths = 'deploy channels grafana/dashboards grafana/provisioning';
+const ignored = ['cluster', 'backups', '.env', 'compose.override.yaml', 'cluster.tar', '*.nk'];
+const copyCheckout = `tar -C '${checkout}' -c ${ignored.map((name) => `--exclude '${name}'`).join(' ')} ${paths} | tar -C /mnt -x`;
+const write = (path: string, text: string): string => `cat >${path} <<'END'\n${text.trim()}\nEND`;
+const inspect = (service: string, field: string): string =>
+  `docker inspect --format '{{.${field}}}' $(docker compose ps --quiet ${service})`;
+
+/** `build` returns the archive of the image `cairn:TAG`. */
+export function testCompose(build: (tag: string) => Promise<string>): void {
+  let engine: Engine;
+  const admin = new Administrator({
+    variant: 0,
+    ordererCount: numbers.length,
+    cluster: '/etc/cairn',
+    run: (script) => engine.run(`mkdir -p deploy/compose; cd deploy/compose\n${script}`),
+    showLogs: 'docker ps --all; docker compose logs --tail 8',
+    asAdministrator: (script) => `docker compose run --rm --entrypoint sh admin -ec '${script}'`,
+    probe: (number, path) => `curl -fso /dev/null http://127.0.0.1:${9100 + number}/${path}`,
+    createChannels: 'docker compose run --rm founding',
+    defineChannel: `echo 'channel: later' >../../channels/later.yaml`,
+    listAddedOrderer: `cp compose.yaml original
+      sed -n '/^  orderer5:/,/ports/{s/5/6/g;p}' compose.yaml >service
+      sed -i -e '/^services:/r service' -e 's/,orderer5$/&,orderer6/; s/orderers, "5"/orderers, "6"/' \\
+        -e 's/^  data5:/&\\n  data6:/' compose.yaml`,
+    stopAddedOrderer: 'echo y | docker compose rm --stop orderer6; mv original compose.yaml',
+    renameVolume: 'sed -i s/data3/data3b/ compose.yaml',
+  });
+
+  /** Replaces `docker compose build`, because the engine cannot reach a registry. */
+  const install = async (tag: string): Promise<string> =>
+    `docker load --quiet --input '${await build(tag)}'
+    docker tag cairn:${tag} docker.io/library/cairn:local`;
+
+  /** Deletes all containers and volumes, as the loss of the host would. */
+  const destroy = 'docker compose down --volumes --timeout 0';
+
+  beforeAll(async () => {
+    engine = await startEngine();
+    await admin.follow(copyCheckout, await install('checkout'), 'docker compose up --wait');
+    await admin.keepReceipt();
+  }, STEP_TIMEOUT_MS);
+  afterAll(() => engine?.close(), STEP_TIMEOUT_MS);
+
+  test('orderers run unprivileged, with a read-only root and read-only keys', async () => {
+    const output = await admin.follow(
+      'docker compose exec orderer1 cat /proc/1/status /proc/1/mounts',
+    );
+    expect(output).toMatch(/^Uid:\t1000\t/m);
+    expect(output).toMatch(/^CapBnd:\t0+$/m);
+    expect(output).toMatch(/^\S+ \/ \S+ ro,/m);
+    expect(output).toMatch(/ \/etc\/cairn \w+ ro,/);
+  });
+
+  test("an orderer passes the image's own check, and accepts a transaction over HTTP", async () => {
+    const output = await admin.follow(
+      'docker compose exec orderer1 node /opt/cairn/health.js',
+      'curl -sS --data hello http://127.0.0.1:8081/v1/channels/mychannel/transactions',
+    );
+    expect(output).toContain('"block":');
+  });
+
+  test('Prometheus scrapes every orderer', async () => {
+    const query = `curl -sS http://127.0.0.1:9090/api/v1/query --data-urlencode 'query=sum(up{job="cairn"})'`;
+    await expect
+      .poll(() => admin.follow(query), { timeout: 60_000, interval: 1_000 })
+      .toContain(',"5"]');
+  });
+
+  test('ordering continues without an orderer, and a receipt survives "down" and "up"', async () => {
+    const [guide = ''] = commandsIn('deploy.md#docker-compose');
+    // The omitted lines change the directory, and start the deployment in the foreground.
+    const lines = guide.trim().split('\n').slice(2);
+    const down = lines.pop();
+    expect(down).toMatch(/^docker compose down /);
+    await admin.follow(...lines, 'cairn submit -c mychannel meanwhile', down);
+    await admin.follow('[ -z "$(docker ps --all --quiet)" ]', 'docker compose up --wait');
+    await admin.expectRecovered();
+  });
+
+  test('the saved genesis block verifies the ledger', async () => {
+    const output = await admin.follow(
+      admin.block('save-the-genesis-blocks'),
+      'docker compose run --rm --volume "$PWD/mychannel.genesis:/saved" admin verify -c mychannel --genesis /saved',
+    );
+    expect(output).toContain('✓');
+  });
+
+  testProcedures(admin);
+
+  test("a command opens a stopped orderer's data", async () => {
+    await admin.follow(
+      'stop_orderer 1',
+      `docker compose run --rm --no-deps orderer1 orderer downgrade /var/lib/cairn --to ${EARLIER_RELEASE}`,
+      'start_orderer 1',
+      admin.untilReady(1),
+    );
+    await admin.expectRecovered();
+  });
+
+  test('a lost host is replaced from a backup and the exported keys', async () => {
+    const exported = await admin.follow(
+      'rm -rf backups; install -d -o 1000 backups',
+      admin.block('back-up-an-orderer'),
+      admin.block('back-up-the-keys'),
+      'tar -tf cluster.tar',
+    );
+    expect(exported).toContain('keys/admin.signing.nk');
+    expect(exported).not.toMatch(/orderer\d\.signing\.nk/);
+    const [importKeys, recover, replace, add] = commandsIn(
+      'lost-compose-host.md#rebuild-the-cluster',
+    );
+    await admin.follow(
+      destroy,
+      importKeys,
+      'backup=$(echo backups/*Z)',
+      admin.block('restore-a-backup'),
+      admin.untilStarted(3),
+      `${recover!.trim()} --yes`,
+    );
+    await admin.follow(replace, ...numbers.map(admin.untilStarted), add);
+    await admin.follow('docker compose up --wait');
+    await admin.expectRecovered();
+  });
+
+  test('the REST API serves HTTPS and requires a token', async () => {
+    const authority = makeAuthority(temporaryFolder());
+    const { certFile, keyFile } = authority.certify('api', 'DNS:ledger.example.com');
+    await admin.follow(
+      write('https.pem', `${readFileSync(certFile)}${readFileSync(keyFile)}`),
+      write('ca.pem', readFileSync(authority.caFile, 'utf8')),
+      ...commandsIn('deploy.md#with-docker-compose'),
+      write('compose.override.yaml', yamlIn('deploy.md#with-docker-compose')),
+      'docker compose up --wait',
+    );
+    const submit = (token: string) =>
+      admin.follow(
+        `curl -sS -o /dev/null -w '%{http_code}' --cacert ca.pem --resolve ledger.example.com:8081:127.0.0.1 \\
+          -H "Authorization: Bearer ${token}" --data hello https://ledger.example.com:8081/v1/channels/mychannel/transactions`,
+      );
+    expect(await submit('wrong')).toBe('401');
+    const readToken = admin.deployment.asAdministrator('cat /etc/cairn/keys/shop.token');
+    expect(await submit(`$(${readToken} 2>/dev/null)`)).toBe('200');
+    await expect
+      .poll(() => admin.follow('docker compose logs orderer1'))
+      .toContain('"user":"shop"');
+  });
+
+  test('an orderer stores and reads more than its memory limit of 2 GiB', async ({ skip }) => {
+    await admin.follow(
+      write(
+        'compose.override.yaml',
+        'services: { orderer1: { mem_limit: 2g, memswap_limit: 2g } }',
+      ),
+      'docker compose up --detach --no-deps --wait orderer1',
+    );
+    /** Reads whichever of the files exists. They differ between the versions of control groups. */
+    const readGroup = (files: string) =>
+      admin.follow(
+        `docker compose exec orderer1 sh -c 'cd /sys/fs/cgroup; cat ${files} 2>/dev/null; :'`,
+      );
+    const limit = await readGroup('memory.max memory/memory.limit_in_bytes');
+    skip(Number(limit) !== MEMORY_LIMIT_BYTES, 'The engine cannot limit memory on this machine.');
+    const started = await admin.follow(inspect('orderer1', 'State.StartedAt'));
+
+    await admin.follow(
+      "echo 'channel: large' >../../channels/large.yaml",
+      'cairn channel create -f /channels/large.yaml --members orderer1',
+      'cairn bench -c large --size 65536 --transactions 40000 --concurrency 100',
+    );
+    expect(await admin.follow('cairn verify -c large')).toContain('✓');
+    const size = await admin.follow(
+      'docker compose exec orderer1 stat -c %s /var/lib/cairn/data.mdb',
+    );
+    expect(Number(size)).toBeGreaterThan(MEMORY_LIMIT_BYTES);
+    const usage = await readGroup(
+      'memory.events memory/memory.max_usage_in_bytes memory/memory.oom_control',
+    );
+    expect(usage, 'the limit was reached').toMatch(
+      new RegExp(`^(max [1-9]\\d*|${MEMORY_LIMIT_BYTES})$`, 'm'),
+    );
+    expect(usage).toMatch(/^oom_kill 0$/m);
+    expect(await admin.follow(inspect('orderer1', 'State.StartedAt'))).toBe(started);
+    await admin.expectRecovered();
+  });
+
+  test(`a cluster of release ${EARLIER_RELEASE} keeps ordering during an upgrade`, async ({
+    skip,
+  }) => {
+    const commit = requireCommit(EARLIER_RELEASE, skip);
+    await admin.follow(
+      destroy,
+      'rm -f compose.override.yaml ../../channels/*',
+      `git -C '${checkout}' archive ${commit} ${paths} | tar -C /mnt -x`,
+      await install(commit),
+      // That release's health check fails on Podman, so `--wait` would too.
+      'docker compose up --detach',
+      ...numbers.map(admin.untilReady),
+    );
+    await admin.keepReceipt();
+    const imageOf = (number: number) => admin.follow(inspect(`orderer${number}`, 'Image'));
+    const earlier = await imageOf(1);
+
+    await admin.follow(copyCheckout, await install('checkout'));
+    for (const number of numbers) {
+      expect(await imageOf(number)).toBe(earlier);
+      await admin.follow(
+        `docker compose up --detach --no-deps --wait orderer${number} & upgrade=$!`,
+        `cairn submit -c mychannel 'while orderer${number} restarts'`,
+        'wait $upgrade',
+      );
+      expect(await imageOf(number)).not.toBe(earlier);
+    }
+    await admin.expectRecovered();
+    expect(await admin.follow('cairn verify -c mychannel')).toContain('✓');
+  });
+}
