@@ -244,6 +244,7 @@ export const elsewhere: readonly Elsewhere[] = [
     commands: [
       /^cairn\(\)|reload_nats|(start|stop)_orderer|run_on_volume|^\(umask 077; |^volume=/,
       /channels\/payments\.yaml|^cairn orderer backup orderer3 --download backups$/,
+      /^docker\(\) |^\)$|'compose run --rm'|cairn-run-/,
       /^docker compose|^cd deploy\/compose|^cairn user add archiver /,
     ],
   },

@@ -27,11 +27,16 @@ export function testCompose(build: (tag: string) => Promise<string>): void {
     variant: 0,
     ordererCount: numbers.length,
     cluster: '/etc/cairn',
-    run: (script) => engine.run(`mkdir -p deploy/compose; cd deploy/compose\n${script}`),
+    run: (script) => {
+      const setup = engine.name === 'podman' ? commandsIn('../reference/containers.md#podman') : [];
+      return engine.run(
+        ['mkdir -p deploy/compose; cd deploy/compose', ...setup, script].join('\n'),
+      );
+    },
     showLogs: 'docker ps --all; docker compose logs --tail 8',
     asAdministrator: (script) => `docker compose run --rm --entrypoint sh admin -ec '${script}'`,
     probe: (number, path) => `curl -fso /dev/null http://127.0.0.1:${9100 + number}/${path}`,
-    createChannels: 'docker compose run --rm founding',
+    createChannels: 'docker compose run --rm --no-deps founding',
     defineChannel: `echo 'channel: later' >../../channels/later.yaml`,
     listAddedOrderer: `cp compose.yaml original
       sed -n '/^  orderer5:/,/ports/{s/5/6/g;p}' compose.yaml >service
@@ -72,6 +77,10 @@ export function testCompose(build: (tag: string) => Promise<string>): void {
       'curl -sS --data hello http://127.0.0.1:8081/v1/channels/mychannel/transactions',
     );
     expect(output).toContain('"block":');
+  });
+
+  test('a failed command has an exit code that stops a procedure', async () => {
+    expect(await admin.follow('cairn --unknown >/dev/null 2>&1 || echo $?')).toBe('2\n');
   });
 
   test('Prometheus scrapes every orderer', async () => {

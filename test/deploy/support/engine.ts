@@ -18,6 +18,7 @@ import { dockerCompose, hasProgram } from '../../support/programs.ts';
 import type { Ended } from './machines.ts';
 
 export interface Engine {
+  readonly name: string;
   /** Runs shell commands in the empty directory /mnt. Variables do not persist between calls. */
   run(script: string): Promise<Ended>;
   close(): Promise<void>;
@@ -55,6 +56,7 @@ export async function startEngine(): Promise<Engine> {
   if (pid === null) throw new Error(`${env.ENGINE} did not start: ${await errors}`);
 
   return {
+    name: env.ENGINE,
     run: async (script) => {
       const command = [engineScript, 'run', `${SCRIPT_TIMEOUT_S}`, `exec 2>&1\n${script}`];
       const shell = spawn('nsenter', ['--target', pid, ...NAMESPACES, ...command], {
