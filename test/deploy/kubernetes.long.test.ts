@@ -234,7 +234,10 @@ describe.runIf(hasProgram('kubectl')).each(overlays)('the overlay %s', (overlay,
     }
     const files = readdirSync(join(checkout, 'grafana', 'dashboards'));
     expect(maps.flatMap(({ data }) => Object.keys(data)).sort()).toEqual(
-      files.filter((file) => file.endsWith('.json')).sort(),
+      files
+        .filter((file) => file.endsWith('.json'))
+        .map((file) => `cairn-${file}`)
+        .sort(),
     );
     const { selector, endpoints } = find('ServiceMonitor', 'cairn').spec;
     const { metadata: labelled, spec } = find('Service', 'orderer');
