@@ -180,9 +180,15 @@ async function openDisk(
     if (isOpen && hasSkippedPages)
       options.fatal(new StoreError('RESTART_NEEDED', `${message} ${RESTART_MESSAGE}`));
   };
+  const onPrefetchError = (error: unknown): void =>
+    log.warn(
+      {},
+      `A prefetch thread has failed, so reads of old blocks may delay ordering: ${error}`,
+    );
+  const callbacks = { onCheckProgress, onBoundedCheck, onUnreadablePage, onPrefetchError };
   try {
     const disk = await openDataDirectory(
-      { ...options, directory, trustDiskSync, onCheckProgress, onBoundedCheck, onUnreadablePage },
+      { ...options, directory, trustDiskSync, ...callbacks },
       {
         setAside: ({ error, path, isSalvaged, isRenumbered }) =>
           log.error(

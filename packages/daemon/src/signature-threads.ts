@@ -26,6 +26,7 @@ import {
 import type { Signatures } from '@cairn/orderer/ports';
 import { getOrCreate, keyObjectOf, nodeCrypto } from '@cairn/platform';
 import { sodiumPath } from '@cairn/platform/sodium';
+import { inlineWorkerOptions } from '@cairn/platform/system';
 
 interface Call {
   readonly isValid: boolean[];
@@ -193,7 +194,7 @@ export class SignatureThreads implements Signatures {
 
   #start(): Thread {
     const workerData = this.#findSodium();
-    const worker = new Worker(this.#program, { eval: true, execArgv: [], workerData });
+    const worker = new Worker(this.#program, { ...inlineWorkerOptions(), workerData });
     worker.unref();
     const idleTimer = setTimeout(() => this.#retire(thread), IDLE_EXIT_MS).unref();
     const thread: Thread = { worker, idleTimer, tasks: [] };

@@ -4,7 +4,7 @@ import { Agent, request as sendHttp } from 'node:http';
 import { runCallers } from '../support/callers.ts';
 import { connectWith } from '../support/checkout.ts';
 import { PAYLOAD_BYTES } from '../support/ledger/history.ts';
-import { idOf, serialOf } from '../support/ledger/ids.ts';
+import { idOf, keyOf, serialOf } from '../support/ledger/ids.ts';
 import { CHANNEL, payloadOf, timeMs } from '../support/load.ts';
 import { serve } from '../support/worker.ts';
 import type { Read } from './rows.ts';
@@ -89,10 +89,12 @@ await serve(async (plan: ClientPlan) => {
   async function read({ action, user, isRest, blocks }: CallersRequest): Promise<void> {
     const channel = channels.get(user)!;
     const number = 1 + randomInt(blocks);
-    const id = idOf(serialOf(number, randomInt(transactions), transactions));
+    const serial = serialOf(number, randomInt(transactions), transactions);
+    const id = idOf(serial);
     if (isRest) await callRest(plan, user, `blocks/${number}`);
     else if (action === 'block') await channel.block(number);
     else if (action === 'prove') await channel.prove(id);
+    else if (action === 'key') await channel.key(keyOf(serial)).newest();
     else if ((await channel.lookup(id))?.block !== number)
       throw new Error(`${id} was not found in block ${number}.`);
     report.completed += 1;
@@ -130,7 +132,9 @@ await serve(async (plan: ClientPlan) => {
         break;
       default: {
         const endMs = performance.now() + request.seconds * 1_000;
-        const call = { write, replay, block: read, lookup: read, prove: read }[request.action];
+        const call = { write, replay, block: read, lookup: read, prove: read, key: read }[
+          request.action
+        ];
         report.seconds = (
           await runCallers(() => record(() => call(request, endMs)), request)
         ).seconds;

@@ -11,7 +11,7 @@ const TRANSACTIONS_MAX = 1_000;
 export const flags = {
   rows: {
     value:
-      'alone block:8 block:64 block:64:other block:64:warm lookup:8 prove:8 replay:1 alone:rest block:64:rest backup start crash power-cut catch-up',
+      'alone block:8 block:64 block:64:other block:64:warm lookup:8 prove:8 key:8 replay:1 alone:rest block:64:rest backup start crash power-cut catch-up',
     meaning: 'rows to measure, separated by spaces',
   },
   against: otherCheckout,

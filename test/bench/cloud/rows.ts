@@ -1,7 +1,7 @@
 /** Parses the rows of the `cloud` benchmark, such as `block:64:other`, and decides their order. */
 import { parseChoice, UsageError } from '../options.ts';
 
-const READS = ['block', 'lookup', 'prove', 'replay'] as const;
+const READS = ['block', 'lookup', 'prove', 'key', 'replay'] as const;
 const STARTS = ['start', 'crash', 'power-cut'] as const;
 /** In the order of measurement, in which a baseline precedes the rows that are compared with it. */
 const KINDS = ['alone', ...READS, 'backup', ...STARTS, 'catch-up'] as const;

@@ -6,6 +6,9 @@ import { subjects } from '../world/cluster.ts';
 import { CHANNEL, Harness } from './harness.ts';
 
 const BLOCKS = 1_500;
+/** The versions of these keys follow the payments, each in its own block. */
+const KEYS = 100;
+const VERSIONS = 5;
 const READ_MS = 2;
 /** Automatic balancing prefers this orderer, so it stays the leader. */
 const LEADER = 'orderer3';
@@ -19,6 +22,7 @@ const queries = {
   'a batch': (number) => [`${number}`, { ...BYTES, 'Cairn-Blocks-Max': '8' }],
   'a transaction': (number) => [`transaction payment-${number}`],
   'a proof': (number) => [`proof ${number} 0`],
+  'a key': (number) => [`key account-${number % KEYS} reverse limit=1`],
 } satisfies Record<string, Query>;
 
 /** Visits the blocks in an order that defeats the cache. */
@@ -30,6 +34,8 @@ function startChannel() {
   for (const { disk } of harness.cluster.nodes) disk.behaviour.readMs = READ_MS;
   harness.begin(LEADER);
   for (let number = 0; number < BLOCKS; number++) harness.committed(`payment-${number}`, LEADER);
+  for (let version = 1; version <= VERSIONS; version++)
+    for (let key = 0; key < KEYS; key++) harness.committed(`account-${key}@${version}`, LEADER);
   harness.run(12_000);
   const bus = harness.cluster.connectClient('reader');
   const { disk } = harness.node(LEADER);

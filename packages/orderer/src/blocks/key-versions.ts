@@ -23,10 +23,18 @@ export interface VersionPosition {
 
 export interface LocatedVersions {
   readonly positions: readonly VersionPosition[];
-  /** True if the query's limit ended the list. */
+  /** True if the query's limit or a lack of time ended the list. */
   readonly isTruncated: boolean;
   /** True if the result depends on a missing version, which the leader may have committed. */
   readonly needsQuorumCheck: boolean;
+}
+
+/** A search is repeated whenever it has waited for a record. This keeps the repetitions cheap and few. */
+export interface SearchProgress {
+  /** Holds only committed versions, which never move. A missing version can appear at any time. */
+  readonly found: Map<number, VersionPosition>;
+  /** Ends the list at the first version that has not been found yet, unless that leaves it empty. */
+  readonly isLate: boolean;
 }
 
 export class KeyVersions {
@@ -46,28 +54,34 @@ export class KeyVersions {
   }
 
   /** Lists consecutive versions from the start of the range. See `isPastEnd` for its end time. */
-  locate(query: KeyQuery): LocatedVersions {
+  locate(query: KeyQuery, { found, isLate }: SearchProgress): LocatedVersions {
     const { key, after, before, limit, reverse } = query;
+    const positionOf = (version: number): VersionPosition | null => {
+      const position = found.get(version) ?? this.#transactions.positionOf(versionId(key, version));
+      if (position === null) return null;
+      found.set(version, { version, block: position.block, index: position.index });
+      return found.get(version)!;
+    };
+    const probe = ({ version, olderThanMs }: VersionProbe): boolean => {
+      const position = positionOf(version);
+      if (position === null) return false;
+      return olderThanMs === undefined || this.#isOlder(position.block, olderThanMs);
+    };
     const search = findFirstVersion(query);
     let step = search.next();
-    while (step.done !== true) step = search.next(this.#probe(key, step.value));
+    while (step.done !== true) step = search.next(probe(step.value));
     const needsQuorumCheck = this.startsAtNewest(query);
     const positions: VersionPosition[] = [];
     for (let version = step.value; version > after && version < before; ) {
-      if (positions.length === limit) return { positions, isTruncated: true, needsQuorumCheck };
-      const position = this.#transactions.positionOf(versionId(key, version));
+      const endsEarly = isLate && positions.length > 0 && !found.has(version);
+      if (positions.length === limit || endsEarly)
+        return { positions, isTruncated: true, needsQuorumCheck };
+      const position = positionOf(version);
       if (position === null) return { positions, isTruncated: false, needsQuorumCheck: true };
-      positions.push({ version, block: position.block, index: position.index });
+      positions.push(position);
       version += reverse ? -1 : 1;
     }
     return { positions, isTruncated: false, needsQuorumCheck };
-  }
-
-  #probe(key: string, { version, olderThanMs }: VersionProbe): boolean {
-    const position = this.#transactions.positionOf(versionId(key, version));
-    return (
-      position !== null && (olderThanMs === undefined || this.#isOlder(position.block, olderThanMs))
-    );
   }
 
   /** Returns true if a read has passed the time at which its range ends. */

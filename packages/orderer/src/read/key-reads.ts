@@ -8,7 +8,7 @@
  */
 import { concatBytes, toBase64 } from '@cairn/ledger';
 import type { KeyQuery, KeyReply, KeyReplyEntry } from '@cairn/transport';
-import type { LocatedVersions } from '../blocks/key-versions.ts';
+import type { LocatedVersions, SearchProgress, VersionPosition } from '../blocks/key-versions.ts';
 import { assert } from '../errors.ts';
 import type { PendingRead } from '../requests/context.ts';
 import { respondJson, respondRejection } from '../requests/replies.ts';
@@ -17,14 +17,14 @@ import { whenCaughtUp } from './transaction.ts';
 
 /** The limit on unfinished pages in memory. Beyond it, a page ends after its first block. */
 export const OPEN_KEY_PAGES_MAX = 64;
-
-/** An open page can take another block. A truncated page omits versions that the query matches. */
-type PageState = 'open' | 'complete' | 'truncated';
 /** Only a page with a single entry can be larger. */
 const PAGE_BYTES_MAX = 256 * 1024;
 /** An upper bound on an entry's JSON without the payload and the tree path. */
 const ENTRY_OVERHEAD_BYTES = 1_400;
-/** A page is truncated after this time, well before the client library's first attempt expires. */
+/**
+ * The time for a page's search, and again for reading its blocks. The page is then truncated, well
+ * before the client library's first attempt expires.
+ */
 const PAGE_MS_MAX = 250;
 
 const NO_LEADER_MESSAGE =
@@ -32,11 +32,15 @@ const NO_LEADER_MESSAGE =
 const LAGGING_MESSAGE =
   'This orderer is still catching up with the leader. Retry to reach another orderer.';
 
+/** An open page can take another block. A truncated page omits versions that the query matches. */
+type PageState = 'open' | 'complete' | 'truncated';
+
 export class KeyRead {
   readonly #reader: PendingRead;
   readonly #query: KeyQuery;
   readonly #treeSize: number | null;
   readonly #entries: KeyReplyEntry[] = [];
+  readonly #found = new Map<number, VersionPosition>();
   #bytes = 0;
   /** The channel's height when the versions were located after a quorum check. */
   #confirmedHeight: number | null = null;
@@ -50,11 +54,13 @@ export class KeyRead {
 
   start(): void {
     const { keys } = this.#reader.context.channel;
-    this.#retryAfterFetch(() => {
-      const located = keys.startsAtNewest(this.#query) ? null : keys.locate(this.#query);
-      if (located?.needsQuorumCheck === false) this.#read(located);
-      else this.#checkQuorum(located?.positions ?? []);
-    });
+    this.#search(
+      (progress) => (keys.startsAtNewest(this.#query) ? null : keys.locate(this.#query, progress)),
+      (located) => {
+        if (located?.needsQuorumCheck === false) this.#read(located);
+        else this.#checkQuorum(located?.positions ?? []);
+      },
+    );
   }
 
   #checkQuorum(known: LocatedVersions['positions']): void {
@@ -69,16 +75,19 @@ export class KeyRead {
       if (leaderState === null) return giveUp('NO_LEADER', NO_LEADER_MESSAGE);
       whenCaughtUp(this.#reader, leaderState.height, () => {
         if (channel.height < leaderState.height) giveUp('NO_ANSWER', LAGGING_MESSAGE);
-        else this.#retryAfterFetch(() => this.#readConfirmed(leaderState.height));
+        else this.#readConfirmed(leaderState.height);
       });
     });
   }
 
   #readConfirmed(leaderHeight: number): void {
-    const { height, keys } = this.#reader.context.channel;
-    assert(height >= leaderHeight, 'a key must be searched with every committed block');
-    this.#confirmedHeight = height;
-    this.#read(keys.locate(this.#query));
+    const { channel } = this.#reader.context;
+    const locate = (progress: SearchProgress): LocatedVersions => {
+      assert(channel.height >= leaderHeight, 'a key must be searched with every committed block');
+      this.#confirmedHeight = channel.height;
+      return channel.keys.locate(this.#query, progress);
+    };
+    this.#search(locate, (located) => this.#read(located));
   }
 
   #read(located: LocatedVersions): void {
@@ -145,9 +154,20 @@ export class KeyRead {
     respondJson(request, identity, reply);
   }
 
-  /** A search by time reads blocks, which may have to be fetched first. */
-  #retryAfterFetch(work: () => void): void {
+  /**
+   * Repeats `locate` until it has had every record that it needs. Records may have to be prefetched,
+   * and a search by time also reads blocks, which may have to be fetched.
+   */
+  #search<Result>(
+    locate: (progress: SearchProgress) => Result,
+    done: (result: Result) => void,
+  ): void {
     const { context, request } = this.#reader;
-    respondOrFetch(context, request, this.#reader, work);
+    const { clock, prefetcher } = context;
+    const deadlineMs = clock.monotonicMs() + PAGE_MS_MAX;
+    respondOrFetch(context, request, this.#reader, () => {
+      const progress = { found: this.#found, isLate: clock.monotonicMs() > deadlineMs };
+      done(prefetcher.attempt('random', () => locate(progress)));
+    });
   }
 }

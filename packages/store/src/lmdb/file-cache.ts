@@ -7,6 +7,7 @@
  * - No thread starts before the first prefetch, and idle threads exit.
  */
 import { Worker } from 'node:worker_threads';
+import { inlineWorkerOptions } from '@cairn/platform/system';
 import type { CachedRange, PageCache } from '../disk.ts';
 import { createWalk, type WalkRequest } from './prefetch-walk.ts';
 
@@ -16,6 +17,8 @@ import { createWalk, type WalkRequest } from './prefetch-walk.ts';
  */
 const THREADS_MAX = 2;
 const IDLE_EXIT_MS = 30_000;
+/** A lasting fault would otherwise be reported for every cold read. */
+const REPORT_INTERVAL_MS = 60_000;
 /** A shorter read costs less than prefetching it. */
 const SLOW_READ_MS = 0.25;
 
@@ -48,10 +51,13 @@ export class FileCache implements PageCache {
   blockedMs = 0;
   readonly #workerData: { readonly file: number; readonly pageBytes: number };
   readonly #threads = new Set<Thread>();
+  readonly #onError: (error: unknown) => void;
+  #reportedAtMs = Number.NEGATIVE_INFINITY;
   #majorFaults = 0;
   #isClosed = false;
 
-  constructor(file: number, pageBytes: number) {
+  constructor(file: number, pageBytes: number, onError: (error: unknown) => void = () => {}) {
+    this.#onError = onError;
     this.#workerData = { file, pageBytes };
   }
 
@@ -83,14 +89,21 @@ export class FileCache implements PageCache {
     if (best?.pending.length === 0 || this.#threads.size >= THREADS_MAX) return best;
     try {
       return this.#startThread();
-    } catch {
+    } catch (error) {
       // The process has reached its limit on threads or memory. Reads still work, but may block.
+      this.#report(error);
       return best;
     }
   }
 
+  #report(error: unknown): void {
+    if (performance.now() - this.#reportedAtMs < REPORT_INTERVAL_MS) return;
+    this.#reportedAtMs = performance.now();
+    this.#onError(error);
+  }
+
   #startThread(): Thread {
-    const worker = new Worker(PROGRAM, { eval: true, execArgv: [], workerData: this.#workerData });
+    const worker = new Worker(PROGRAM, { ...inlineWorkerOptions(), workerData: this.#workerData });
     const thread: Thread = { worker, pending: [] };
     const idleTimer = setInterval(() => {
       if (thread.pending.length > 0) return;
@@ -102,7 +115,7 @@ export class FileCache implements PageCache {
       thread.pending.shift()?.done(range);
     });
     // An error is followed by "exit".
-    worker.on('error', () => {});
+    worker.on('error', (error) => this.#report(error));
     worker.on('exit', () => {
       clearInterval(idleTimer);
       this.#threads.delete(thread);

@@ -91,6 +91,8 @@ export interface LmdbDiskOptions extends StartupCheckOptions {
   readonly onLocked?: () => Promise<void>;
   /** Called when LMDB cannot read a page. The next start then checks the whole file. */
   readonly onUnreadablePage?: (message: string) => void;
+  /** Called at most once a minute if a prefetch thread fails. Reads still work, but may block. */
+  readonly onPrefetchError?: (error: unknown) => void;
 }
 
 export interface FileDisk extends Disk {
@@ -194,7 +196,7 @@ class LmdbDisk implements DataFile {
     this.#file = openFile(join(options.directory, DATA_FILE), this.#options.readOnly ? 'r' : 'r+');
     this.#fileBytes = fstatSync(this.#file).size;
     this.#pageBytes = this.#database.env.stat().pageSize;
-    this.pageCache = new FileCache(this.#file, this.#pageBytes);
+    this.pageCache = new FileCache(this.#file, this.#pageBytes, options.onPrefetchError);
     this.#freeList = new FreeListPolicy(this.#pageBytes, () => freeListPagesOf(this.#database));
   }
 

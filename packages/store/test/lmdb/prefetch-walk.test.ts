@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
+import { Worker } from 'node:worker_threads';
 import { temporaryFolder } from '@cairn/test/support/folder';
-import { afterAll, describe, expect, test } from 'vitest';
+import { afterAll, describe, expect, test, vi } from 'vitest';
 import { type CachedRange, commitDurably } from '../../src/disk.ts';
+import { FileCache } from '../../src/lmdb/file-cache.ts';
 import { openDataFile } from '../../src/lmdb/lmdb-disk.ts';
 import { createWalk } from '../../src/lmdb/prefetch-walk.ts';
 import { createDataFile, PAGE_SIZES } from '../support/page-sizes.ts';
@@ -67,6 +69,33 @@ describe.each(PAGE_SIZES)('with pages of %i bytes', (pageBytes) => {
     const key = keyOf(1_234);
     expect(walk({ key, recordsMax: 200 })).toEqual({ first: key, last: key });
   });
+});
+
+test('a failed thread is reported once, and its prefetches still complete', async () => {
+  const errors: unknown[] = [];
+  const cache = new FileCache(-1, 4_096, (error) => errors.push(error));
+  const prefetch = () => new Promise((done) => cache.prefetch(keyOf(0), 1, done));
+  // A request that is not an object makes the thread throw.
+  const { postMessage } = Worker.prototype;
+  const spy = vi.spyOn(Worker.prototype, 'postMessage').mockImplementation(function (this: Worker) {
+    postMessage.call(this, null);
+  });
+  await prefetch();
+  await prefetch();
+  spy.mockRestore();
+  await cache.close();
+  expect(errors).toHaveLength(1);
+});
+
+test.runIf(process.platform === 'linux')('a thread reserves little address space', async () => {
+  const sizeKiB = () =>
+    Number(/^VmSize:\s+(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8'))![1]);
+  const cache = new FileCache(-1, 4_096);
+  const beforeKiB = sizeKiB();
+  await new Promise((done) => cache.prefetch(keyOf(0), 1, done));
+  const grownMiB = (sizeKiB() - beforeKiB) / 1024;
+  await cache.close();
+  expect(grownMiB).toBeLessThan(400);
 });
 
 test('a disk prefetches in threads, and drops unfinished prefetches when it closes', async () => {
