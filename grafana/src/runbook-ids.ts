@@ -27,6 +27,7 @@ const ids: Readonly<Record<string, number>> = {
   'operate.md': 22,
   'recover.md': 23,
   'upgrade.md': 24,
+  'alerts.md#cairnblocksrefused': 25,
 };
 
 /** `runbook` is a path in the manual. Throws if it has no id, or if two runbooks share an id. */

@@ -84,6 +84,16 @@ describe('a member that is catching up', () => {
     expect(view).toContain('100 blocks/s  39 s left');
   });
 
+  test('is advised to seed if it needs more than an hour', () => {
+    const viewAt = (height: number) =>
+      viewAfter([
+        [0, height, 0],
+        [1_000, height, 5_000],
+      ]);
+    expect(viewAt(10_000_000)).not.toContain('Seed a member');
+    expect(viewAt(30_000_000)).toContain('Seed a member');
+  });
+
   test('has no ETA if it is falling further behind', () => {
     const view = viewAfter([
       [0, 10_000, 5_000],

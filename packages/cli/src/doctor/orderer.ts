@@ -272,6 +272,7 @@ const remedies: Readonly<Record<ReadinessCode, string>> = {
   CHANNEL_FAILED: 'Keep its "evidence" directory and compare the members with "cairn verify".',
   CHANNEL_FORKED: 'See the findings about the channel.',
   NO_LEADER: 'See the findings about the channel.',
+  BLOCK_REJECTED: 'Read CairnBlocksRefused in docs/operations/alerts.md.',
   CATCHING_UP: 'Wait for it to catch up.',
   DATA_UNVERIFIED: 'Wait until it has checked and repaired its blocks.',
 };

@@ -5,11 +5,11 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { askOrderer } from '@cairn/client/administration';
+import { askOrderer, channelStatus, surveyChannel } from '@cairn/client/administration';
 import { announceChannel } from '@cairn/client/internal';
 import { nodeOf } from '@cairn/ledger';
 import { writeFile } from '@cairn/platform/files';
-import { unavailable } from '@cairn/toolkit';
+import { nullOnCairnError, unavailable } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply, type Receipt } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { setChannelsListed } from '../directory/cluster-file.ts';
@@ -17,6 +17,7 @@ import { recordConsent } from '../directory/consent.ts';
 import { isWithdrawnHere } from '../directory/genesis.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { type Administration, noReplyError } from './administration.ts';
+import { CatchUpNotes } from './catch-up-notes.ts';
 import { type ChangePlan, orderersToAwait, pendingMembershipSteps, roleOf } from './plan.ts';
 import { Rejoins, type ReplacedFork } from './rejoin.ts';
 import { clientOf, type KnownState, readChannelState } from './state.ts';
@@ -164,6 +165,8 @@ async function waitForEndState(
   const when = change.receipt === null ? 'earlier' : `in block ${change.receipt.block}`;
   let last = '';
   let isNoticeDue = true;
+  const names = orderersToAwait(change);
+  const notes = new CatchUpNotes(names, startMs);
   for (;;) {
     const waitMs = waitLimitMs - elapsedMs();
     const state = await readChannelState(channel, context, { channelId, waitMs });
@@ -182,6 +185,13 @@ async function waitForEndState(
     if (isNoticeDue && elapsedMs() > WAIT_NOTICE_MS) {
       onProgress(`${channel}: this is taking longer than usual; run ${details}`);
       isNoticeDue = false;
+    }
+    if (notes.isDue(performance.now())) {
+      // Progress is only advice, and the next read of the state reports any outage.
+      const ports = { ...context, channelIdOf: () => channelId };
+      const survey = await surveyChannel(ports, channel, names).catch(nullOnCairnError());
+      const statuses = survey?.answers.length ? [channelStatus(survey)] : [];
+      for (const note of notes.next(statuses, performance.now())) onProgress(note);
     }
     await announcer.repeatIfDue(state);
     await sleep(POLL_MS, undefined, { signal });

@@ -1,4 +1,5 @@
 /** Starts the processes of a local cluster and waits until they are ready. */
+
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ChannelAnswers, channelStatus } from '@cairn/client/administration';
@@ -6,6 +7,7 @@ import { canFormQuorum } from '@cairn/client/internal';
 import { type Environment, readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
 import { probeNatsServer, problemTable } from '@cairn/transport';
+import { CatchUpNotes } from '../channels/catch-up-notes.ts';
 import { withClusterUser } from '../connection.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
 import { readKeyFile } from '../directory/keys.ts';
@@ -236,6 +238,7 @@ export const waitForCatchUp = (
     let stuckDeadlineMs = performance.now() + ELECTION_MS;
     let reportAtMs = 0;
     let reported = '';
+    const notes = new CatchUpNotes([name], performance.now());
     const look = async (): Promise<PollResult<CatchUpResult>> => {
       const channels = await surveyAllChannels(connection);
       const waiting = channels.filter((survey) => isWaitingIn(survey, name));
@@ -266,6 +269,9 @@ export const waitForCatchUp = (
         reported = lacking;
         reportAtMs = performance.now() + PROGRESS_INTERVAL_MS;
       }
+      if (notes.isDue(performance.now()))
+        for (const note of notes.next(channels.map(channelStatus), performance.now()))
+          progress(note);
       return { problem: lacking, held: share.held };
     };
     return await waitFor(clusterDir, { name, started, timeoutMs, look });

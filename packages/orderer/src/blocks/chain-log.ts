@@ -70,7 +70,12 @@ export type AppendCheck =
    * The append is invalid, but nothing proves that a block's proposer is at fault. Drop the append
    * and count it.
    */
-  | { readonly kind: 'drop'; readonly reason: VerifyReason }
+  | {
+      readonly kind: 'drop';
+      readonly reason: VerifyReason;
+      /** The number that the invalid block would have had. Omitted if no block is at fault. */
+      readonly number?: number;
+    }
   /** A proposer signed an invalid block. Stop the channel and keep the evidence. */
   | {
       readonly kind: 'violation';
@@ -277,7 +282,8 @@ export class ChainLog {
       const judged = this.#checkEntry(entry, previous);
       if ('reason' in judged) {
         const isFork = judged.reason === 'PREVIOUS_HASH' && previous === this.#base;
-        return isFork ? conflictAt(previous.index, message) : judged;
+        if (isFork) return conflictAt(previous.index, message);
+        return judged.kind === 'drop' ? { ...judged, number: previous.state.number + 1 } : judged;
       }
       fresh.push(judged);
       previous = judged;

@@ -57,6 +57,7 @@ import {
 } from '../membership/settings-changes.ts';
 import { BlockLogger } from '../order/block-logger.ts';
 import { LINGER_TIMEOUT_MS_MIN, Proposer } from '../order/proposer.ts';
+import type { BlockRejection } from '../order/rejected-block.ts';
 import { Replica } from '../order/replica.ts';
 import type { ChannelIdentity } from '../order/submissions/reply-writer.ts';
 import {
@@ -572,6 +573,14 @@ export class Channel {
 
   get problem(): ChannelProblem | null {
     return this.#record.problem;
+  }
+
+  get rejectedBlock(): BlockRejection | null {
+    return this.#replica.rejectedBlock;
+  }
+
+  get catchUpMsLeft(): number | null {
+    return this.#blockLogger.catchUpMsLeft;
   }
 
   get status(): RaftStatus {

@@ -12,8 +12,9 @@
  * make this orderer unready. A half-replayed history that omits this orderer is not a removal.
  * A fenced copy is never ready, whatever its own blocks say.
  */
-import { NORMAL_LAG_MAX } from '@cairn/transport';
+import { describeCatchUp, NORMAL_LAG_MAX } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
+import { describeRejection } from '../order/rejected-block.ts';
 import { type ChannelProblem, isDataLost } from '../state/problem.ts';
 
 export type ReadinessCode =
@@ -27,6 +28,7 @@ export type ReadinessCode =
   | 'CHANNEL_FAILED'
   | 'CHANNEL_FORKED'
   | 'NO_LEADER'
+  | 'BLOCK_REJECTED'
   | 'CATCHING_UP'
   | 'DATA_UNVERIFIED';
 
@@ -95,7 +97,13 @@ export function channelFacts(channel: Channel, blocksBehind: number) {
   const recovery = channel.repair.isRecovering ? channel.repair.problem : null;
   const own = { state, problem, leaderName, hasBegun, incompatibleMembers, isMember, lacksVote };
   const fence = channel.fence.info;
-  const optional = { ...(recovery && { recovery }), ...(fence && { fence }) };
+  const { rejectedBlock, catchUpMsLeft } = channel;
+  const optional = {
+    ...(recovery && { recovery }),
+    ...(fence && { fence }),
+    ...(rejectedBlock && { rejectedBlock }),
+    ...(catchUpMsLeft !== null && { catchUpMsLeft }),
+  };
   return { ...own, blocksBehind, isJoining, isOutdated, ...optional };
 }
 
@@ -250,10 +258,17 @@ function reasonIn(channel: ChannelFacts): Reason | null {
     const causes = channel.incompatibleMembers.map(({ message }) => message);
     return { code: 'NO_LEADER', problem: [message, ...causes].join(' ') };
   }
-  if (lacksVote) return { code: 'CATCHING_UP', problem: CANNOT_VOTE_MESSAGE };
-  if (channel.isJoining) return { code: 'CATCHING_UP', problem: JOINING_MESSAGE };
+  if (channel.rejectedBlock !== undefined)
+    return { code: 'BLOCK_REJECTED', problem: describeRejection(channel.rejectedBlock) };
+  if (lacksVote) return catchingUp(CANNOT_VOTE_MESSAGE, channel);
+  if (channel.isJoining) return catchingUp(JOINING_MESSAGE, channel);
   if (blocksBehind <= NORMAL_LAG_MAX)
     return recovery === undefined ? null : { code: 'DATA_UNVERIFIED', problem: recovery.message };
   const message = `This orderer is ${blocksBehind} blocks behind the leader and catching up.`;
-  return { code: 'CATCHING_UP', problem: message };
+  return catchingUp(message, channel);
 }
+
+const catchingUp = (message: string, { catchUpMsLeft }: ChannelFacts): Reason => ({
+  code: 'CATCHING_UP',
+  problem: message + describeCatchUp(catchUpMsLeft ?? null),
+});

@@ -3,7 +3,7 @@
  * because a line for each block of a long history would flood the log.
  */
 import type { Index } from '@cairn/raft';
-import { NORMAL_LAG_MAX } from '@cairn/transport';
+import { catchUpMsLeft, describeCatchUp, type LagSample, NORMAL_LAG_MAX } from '@cairn/transport';
 import type { Logger } from '../telemetry.ts';
 
 const PROGRESS_INTERVAL_MS = 10_000;
@@ -12,7 +12,9 @@ interface CatchUpProgress {
   readonly startedMs: number;
   /** The catch-up ends with the first block at or after this index. */
   targetIndex: number;
-  nextLineMs: number;
+  /** The lag at the latest line. */
+  logged: LagSample | null;
+  msLeft: number | null;
 }
 
 export class BlockLogger {
@@ -25,10 +27,15 @@ export class BlockLogger {
     this.#raft = raft;
   }
 
+  /** The estimate in the latest line, or null if there is none or the catch-up has ended. */
+  get catchUpMsLeft(): number | null {
+    return this.#catchUp?.msLeft ?? null;
+  }
+
   /** `commit` is the highest index that is known to be committed, even if it is not stored yet. */
   applied(number: number, index: Index, commit: number, nowMs: number): void {
     if (commit - index > NORMAL_LAG_MAX) {
-      this.#catchUp ??= { startedMs: nowMs, targetIndex: commit, nextLineMs: nowMs };
+      this.#catchUp ??= { startedMs: nowMs, targetIndex: commit, logged: null, msLeft: null };
       this.#catchUp.targetIndex = commit;
     }
     const catchUp = this.#catchUp;
@@ -38,10 +45,13 @@ export class BlockLogger {
       this.#catchUp = null;
       const seconds = Math.round((nowMs - catchUp.startedMs) / 1_000);
       this.#log(`Caught up at block [${number}] after ${seconds} s`);
-    } else if (nowMs >= catchUp.nextLineMs) {
-      catchUp.nextLineMs = nowMs + PROGRESS_INTERVAL_MS;
+    } else if (catchUp.logged === null || nowMs >= catchUp.logged.atMs + PROGRESS_INTERVAL_MS) {
+      const sample = { lag: catchUp.targetIndex - index, atMs: nowMs };
+      catchUp.msLeft = catchUp.logged && catchUpMsLeft(catchUp.logged, sample);
+      catchUp.logged = sample;
+      const estimate = describeCatchUp(catchUp.msLeft);
       this.#log(
-        `Catching up at block [${number}], about ${catchUp.targetIndex - index} blocks left`,
+        `Catching up at block [${number}], about ${sample.lag} blocks left${estimate && `.${estimate}`}`,
       );
     }
   }

@@ -29,6 +29,7 @@ import { toStored } from '../blocks/damage.ts';
 import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 import { countReason } from '../telemetry.ts';
+import { type BlockRejection, describeRejection, RejectedBlock } from './rejected-block.ts';
 
 /**
  * The result of checking a message. A violation stops the channel, and a conflict with the
@@ -39,6 +40,7 @@ type Finding = Extract<AppendCheck, { readonly kind: 'conflict' | 'violation' }>
 
 export class Replica {
   readonly #channel;
+  readonly #rejected = new RejectedBlock();
   #commitOnDisk: Index;
   /** Sequence numbers of the latest issued write and the latest durable write. */
   #issuedSeq = 0;
@@ -59,6 +61,11 @@ export class Replica {
 
   // The log.
 
+  /** The block that this follower keeps rejecting, if any. */
+  get rejectedBlock(): BlockRejection | null {
+    return this.#rejected.lasting(this.#channel.clock.monotonicMs());
+  }
+
   /**
    * Passes a message to Raft and keeps the chain in sync. An invalid append is counted and dropped.
    */
@@ -70,7 +77,7 @@ export class Replica {
   }
 
   #stepAppend(message: AppendMessage): Finding {
-    const { raft, log, counters } = this.#channel;
+    const { raft, log, counters, clock, host } = this.#channel;
     const result = log.checkAppend(message, raft);
     if (result.kind === 'pass') {
       raft.step(message);
@@ -79,7 +86,12 @@ export class Replica {
     }
     const reason = result.kind === 'conflict' ? 'conflictBelowCommit' : result.reason;
     countReason(counters.verifyFailures, reason);
-    return result.kind === 'drop' ? null : result;
+    if (result.kind !== 'drop') return result;
+    const rejection =
+      result.number === undefined ? null : { number: result.number, reason: result.reason };
+    if (rejection !== null && this.#rejected.rejected(rejection, clock.monotonicMs()))
+      host.logger.error({ code: 'BLOCK_REJECTED' }, describeRejection(rejection));
+    return null;
   }
 
   #adopt(fresh: readonly LogEntry[], { from, commit: leaderCommit }: AppendMessage): void {
@@ -112,7 +124,9 @@ export class Replica {
   append(entry: LogEntry): void {
     const { log, ids } = this.#channel;
     log.append(entry);
-    if (entry.block !== null) ids.add(entry.block);
+    if (entry.block === null) return;
+    ids.add(entry.block);
+    this.#rejected.appended(entry.block.header.number);
   }
 
   /**

@@ -19,11 +19,16 @@ test('a member that keeps up logs every block', () => {
 test('a member that catches up logs its progress every ten seconds, and then every block', () => {
   expect(linesFor(2_501, (index) => Math.max(index, index < 500 ? 2_000 : 2_500))).toEqual([
     'Catching up at block [1], about 1999 blocks left',
-    'Catching up at block [1001], about 1499 blocks left',
-    'Catching up at block [2001], about 499 blocks left',
+    'Catching up at block [1001], about 1499 blocks left. It needs about 30 s more.',
+    'Catching up at block [2001], about 499 blocks left. It needs about 5 s more.',
     'Caught up at block [2500] after 25 s',
     'Writing block [2501] (Raft index: 2501) to ledger',
   ]);
+});
+
+test('a catch-up that needs more than an hour names seeding', () => {
+  expect(linesFor(1_001, () => 300_000).at(-1)).toMatch(/about 50 minutes more\.$/);
+  expect(linesFor(1_001, () => 400_000).at(-1)).toMatch(/\d+ minutes more\. .*"Seed a member/);
 });
 
 test("a catch-up continues while the leader's commit index is unknown", () => {

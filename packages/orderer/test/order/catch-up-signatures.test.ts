@@ -75,7 +75,11 @@ test.each([
 test.each([0, 17, 39])('an invalid signature at position %i drops a long append', (position) => {
   const blocks = copies(40);
   blocks[position]![HEADER_BYTES + 3]! ^= 1;
-  expect(follower().receive(blocks)).toEqual({ kind: 'drop', reason: 'SIGNATURE' });
+  expect(follower().receive(blocks)).toEqual({
+    kind: 'drop',
+    reason: 'SIGNATURE',
+    number: position + 1,
+  });
 });
 
 test("an earlier check of a signature does not count if it used a key other than the proposer's", () => {
@@ -83,5 +87,5 @@ test("an earlier check of a signature does not count if it used a key other than
   const [block] = copies(1);
   block![HEADER_BYTES + 3]! ^= 1;
   authors.noteSignedBy(block!, signerOf(9).publicKey);
-  expect(receive([block!])).toEqual({ kind: 'drop', reason: 'SIGNATURE' });
+  expect(receive([block!])).toEqual({ kind: 'drop', reason: 'SIGNATURE', number: 1 });
 });

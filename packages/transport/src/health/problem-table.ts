@@ -194,6 +194,16 @@ const rows = {
       "If the channel has a leader, wait. Otherwise, mount or restore the orderer's data directory.",
     runbook: 'docs/operations/recover.md',
   },
+  BLOCK_REJECTED: {
+    severity: 'error',
+    verdict: 'degraded',
+    isNoSpare: true,
+    title: 'Block rejected',
+    message: 'The member cannot catch up, because it keeps rejecting a block from the leader.',
+    nextStep:
+      'Find the member with the invalid copy by running "cairn verify", and read CairnBlocksRefused in docs/operations/alerts.md.',
+    runbook: 'docs/operations/alerts.md#cairnblocksrefused',
+  },
   DATA_DAMAGED: {
     severity: 'error',
     verdict: 'degraded',

@@ -45,6 +45,7 @@ export function stoppedCodes(why: ChannelProblem | null): ProblemCode[] {
 const selfReportedCodes: ReadonlySet<ProblemCode> = new Set<ProblemCode>([
   'CHANNEL_FORKED',
   'CHANNEL_STOPPED',
+  'BLOCK_REJECTED',
   'DATA_DAMAGED',
   'DATA_UNVERIFIED',
   'DISK_SLOW',

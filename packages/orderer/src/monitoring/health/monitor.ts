@@ -205,6 +205,7 @@ export class HealthMonitor {
     const damage = channel.repair.problem?.code;
     if (channel.state === 'failed') codes.push(...stoppedCodes(channel.problem));
     else if (damage === 'DATA_DAMAGED' || damage === 'DATA_UNVERIFIED') codes.push(damage);
+    if (channel.rejectedBlock !== null) codes.push('BLOCK_REJECTED');
     if (this.#pruner.of(channel)?.staying !== undefined) codes.push('OLD_BLOCKS_STAY');
     if (Math.abs(channel.time.ownOffsetMs) > CLOCK_SKEW_MS_MAX) codes.push('CLOCK_OFF');
     const others = peers.map((peer) => {
