@@ -8,6 +8,7 @@ import { cloudBench } from './cloud/cloud.ts';
 import { consumersBench } from './consumers/consumers.ts';
 import { fabricPeerBench } from './fabric/commits.ts';
 import { fabricBench } from './fabric/fabric.ts';
+import { historyBench } from './history/history.ts';
 import { keysBench } from './keys/keys.ts';
 import { mixedBench } from './mixed/mixed.ts';
 import { monitoringBench } from './monitoring/monitoring.ts';
@@ -33,6 +34,7 @@ const benches: readonly Bench[] = [
   scaleBench,
   churnBench,
   ageBench,
+  historyBench,
   cloudBench,
   mixedBench,
   fabricBench,

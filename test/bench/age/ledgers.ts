@@ -3,14 +3,13 @@ import { join } from 'node:path';
 import { TILE_WIDTH } from '@cairn/ledger';
 import { say } from '../bench.ts';
 import { buildOnce } from '../support/folder.ts';
-import { copyDataFile, writeLedger } from '../support/ledger/data-files.ts';
+import { writeLedger } from '../support/ledger/data-files.ts';
 import { History } from '../support/ledger/history.ts';
 import { format } from '../support/report.ts';
 
 const PRUNED_PER_STORED = 10;
 /** Pruning always keeps at least 256 blocks. */
 const UNPRUNED_BLOCKS = 2 * TILE_WIDTH;
-const LAG_BLOCKS_MAX = 30_000;
 
 export interface LedgerPlan {
   /** The directory that holds all ledgers. */
@@ -30,12 +29,6 @@ export interface Ledger {
   readonly kept: number;
 }
 
-/** Returns the height and the data directory of a stored ledger before its latest blocks. */
-export const earlierCopyOf = ({ height, directory }: Pick<Ledger, 'height' | 'directory'>) => ({
-  height: height - Math.min(LAG_BLOCKS_MAX, Math.floor(height / 2)),
-  directory: join(directory, 'earlier'),
-});
-
 export async function ledgerOf(kind: Ledger['kind'], plan: LedgerPlan): Promise<Ledger> {
   const { parent, blocks, terms, changes } = plan;
   const tiles = kind === 'pruned' ? Math.ceil((PRUNED_PER_STORED * blocks) / TILE_WIDTH) : 0;
@@ -52,11 +45,7 @@ export async function ledgerOf(kind: Ledger['kind'], plan: LedgerPlan): Promise<
 function build(ledger: Ledger, history: History): Promise<void> {
   const { kind, height, kept, directory } = ledger;
   say(`Building a ${kind} ledger of ${format(height)} blocks.`);
-  return writeLedger(directory, history, async (writer) => {
-    if (kind === 'pruned') return writer.appendPruned(kept, height);
-    const earlier = earlierCopyOf(ledger);
-    await writer.append(earlier.height);
-    copyDataFile(directory, earlier.directory);
-    await writer.append(height);
-  });
+  return writeLedger(directory, history, (writer) =>
+    kind === 'pruned' ? writer.appendPruned(kept, height) : writer.append(height),
+  );
 }

@@ -192,11 +192,7 @@ export class OldCluster {
   async measureCommand(...words: readonly string[]): Promise<Rate> {
     const command = await this.startCommand(words, ['--import', PRETEND_TERMINAL]);
     const readBlocks = async () =>
-      Number(
-        [...command.output().matchAll(/(?:verifying|archiving)[^\d%]*(?:\d+%)? +(\d+)/g)].at(
-          -1,
-        )?.[1] ?? 0,
-      );
+      Number([...command.output().matchAll(/verifying[^\d%]*(?:\d+%)? +(\d+)/g)].at(-1)?.[1] ?? 0);
     try {
       const rate = await this.measureRate(readBlocks, this.ledger.height, command);
       if (!command.isRunning()) await outputOf(command);

@@ -10,7 +10,6 @@ import { copyDataFile } from '../support/ledger/data-files.ts';
 import { keyOf, unverifiedRecord } from '../support/ledger/records.ts';
 import { evictFromCache, ioBytes } from '../support/resources.ts';
 import { spreadOf } from '../support/statistics.ts';
-import { earlierCopyOf } from './ledgers.ts';
 import { type Cost, type OldCluster, outputOf } from './old-cluster.ts';
 import type { Figures } from './results.ts';
 
@@ -68,23 +67,6 @@ export async function measureStarts(cluster: OldCluster, figures: Figures): Prom
 async function copyToLearner({ learner }: OldCluster, directory: string): Promise<void> {
   copyDataFile(directory, learner.directory);
   await renumberData(learner.directory, randomInt(2 ** 32, 2 ** 47));
-}
-
-/** Measures both ends of the catch-up of an empty disk. The CPU time includes the leader's. */
-export async function measureCatchUp(cluster: OldCluster, figures: Figures): Promise<void> {
-  const { voter, learner, ledger } = cluster;
-  const catchUpFrom = async (height: number) => {
-    await cluster.launch(learner);
-    const readBlocks = async () => (await learner.gauge(HEIGHT)) - height;
-    const rate = await cluster.measureRate(readBlocks, ledger.height - height);
-    await cluster.discardLearner();
-    return rate;
-  };
-  await cluster.start(voter);
-  figures.addRate('Catch-up, oldest blocks', await catchUpFrom(1));
-  const earlier = earlierCopyOf(ledger);
-  await copyToLearner(cluster, earlier.directory);
-  figures.addRate('Catch-up, newest blocks', await catchUpFrom(earlier.height));
 }
 
 /** Runs the whole procedure: a backup of the voter, its restore, and the start of the learner. */

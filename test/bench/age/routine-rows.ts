@@ -1,7 +1,7 @@
 /** The rows of the `age` benchmark that write, read, scrub or audit a healthy ledger. */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, rmSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { type AddressInfo, createServer, connect as dial, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -54,18 +54,6 @@ export async function measureAudits(cluster: OldCluster, figures: Figures): Prom
   figures.addCost('verify --data', cpuSeconds, blocks, 'window');
   await cluster.start(voter);
   figures.addRate('verify -c', await cluster.measureCommand('verify', ...targetAt(natsUrl)));
-}
-
-export async function measureArchive(cluster: OldCluster, figures: Figures): Promise<void> {
-  const directory = join(cluster.folder, 'archive');
-  await cluster.start(cluster.voter);
-  const words = ['archive', ...targetAt(cluster.natsUrl), '--to', directory, '--once'];
-  figures.addRate('Archive', await cluster.measureCommand(...words));
-  const entries = readdirSync(directory, { recursive: true, withFileTypes: true });
-  const files = entries.filter((entry) => entry.isFile());
-  const tiles = files.filter(({ parentPath }) => parentPath.includes('/tile/entries'));
-  figures.add('Archive', 'files per 256 blocks', files.length / tiles.length, 'window');
-  rmSync(directory, { recursive: true });
 }
 
 /** Each command is a new client, which must verify every change of settings first. */

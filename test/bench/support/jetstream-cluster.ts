@@ -31,6 +31,12 @@ export interface JetStreamOptions {
   readonly directories?: readonly string[] | undefined;
 }
 
+export interface JetStreamCluster extends PeerCluster {
+  runningServers(): readonly TestNatsServer[];
+  /** Stops a server that did not lead the stream at first. */
+  stopFollower(): Promise<{ directory: string; monitorUrl: string; restart(): Promise<void> }>;
+}
+
 /** Returns the version of nats-server, or null if it is too old for `isSynced`. */
 export function syncedJetStreamVersion(): string | null {
   const version = execFileSync(findNatsServer(), ['--version'], { encoding: 'utf8' }).trim();
@@ -40,24 +46,38 @@ export function syncedJetStreamVersion(): string | null {
 export async function startJetStream(
   workspace: Workspace,
   options: JetStreamOptions = {},
-): Promise<PeerCluster> {
+): Promise<JetStreamCluster> {
   const { garbagePercent = 0, streams = 1, isSynced = false } = options;
   const { folder = join(workspace.folder, 'jetstream') } = options;
-  const clusterPorts = await freePorts(NAMES.length);
+  const clusterPorts = await freePorts(2 * NAMES.length);
+  const monitorPorts = clusterPorts.splice(NAMES.length);
   const servers: TestNatsServer[] = [];
   const environment = garbagePercent > 0 ? { GOGC: String(garbagePercent) } : {};
   workspace.defer(() => Promise.all(servers.map((server) => server.stop())));
-  for (const [at, name] of NAMES.entries()) {
-    const directory = options.directories?.[at] ?? join(folder, name);
-    const configuration = configurationOf(name, directory, clusterPorts, at, isSynced);
-    servers.push(await startNatsServer({ configuration, environment }));
-  }
+  const directoryOf = (at: number) => options.directories?.[at] ?? join(folder, NAMES[at]!);
+  const stopped = new Set<TestNatsServer>();
+  const start = async (at: number): Promise<void> => {
+    const shared = configurationOf(NAMES[at]!, directoryOf(at), clusterPorts, at, isSynced);
+    const configuration = `${shared}\nhttp: "127.0.0.1:${monitorPorts[at]}"`;
+    servers[at] = await startNatsServer({ configuration, environment });
+  };
+  for (const at of NAMES.keys()) await start(at);
   const urls = servers.map(({ url }) => url);
   for (let at = 1; at < streams; at++) await createStream(urls, at);
   const name = await createStream(urls, 0);
   const leader = NAMES.indexOf(name);
   if (leader < 0) throw new Error(`The stream is led by the unknown server ${name}.`);
-  return peerClusterOf(servers, leader);
+  return {
+    ...peerClusterOf(servers, leader),
+    runningServers: () => servers.filter((server) => !stopped.has(server)),
+    async stopFollower() {
+      const at = (leader + 1) % NAMES.length;
+      stopped.add(servers[at]!);
+      await servers[at]!.stop();
+      const monitorUrl = `http://127.0.0.1:${monitorPorts[at]}`;
+      return { directory: directoryOf(at), monitorUrl, restart: () => start(at) };
+    },
+  };
 }
 
 function configurationOf(
