@@ -7,7 +7,7 @@
  * watches the pipe and is killed by SIGPIPE.
  */
 import { spawn } from 'node:child_process';
-import { fstatSync, writeSync } from 'node:fs';
+import { fstatSync, writeFileSync, writeSync } from 'node:fs';
 import { exitCodes } from '@cairn/platform';
 import { isLinux } from '@cairn/platform/system';
 import { systemReason } from '@cairn/toolkit';
@@ -33,6 +33,24 @@ export function watchOutputReader(): (exitCode: number) => void {
     if (output.isFIFO() || output.isSocket()) onWriteFailure(end);
     if (output.isFIFO() && isLinux()) onTailExit(end);
   };
+}
+
+/**
+ * Returns standard output. Node.js ignores a short write to a file, so a disk that fills up during the
+ * last write would otherwise leave a truncated file behind a successful command.
+ */
+export function standardOutput(): Pick<NodeJS.WriteStream, 'write' | 'isTTY' | 'columns'> {
+  const { stdout } = process;
+  if (!fstatSync(STANDARD_OUTPUT).isFile()) return stdout;
+  const write = (chunk: string | Uint8Array): boolean => {
+    try {
+      writeFileSync(STANDARD_OUTPUT, chunk);
+    } catch (error) {
+      stdout.emit('error', error);
+    }
+    return true;
+  };
+  return { write, isTTY: false, columns: stdout.columns };
 }
 
 function onWriteFailure(end: () => void): void {

@@ -11,7 +11,7 @@
 import { randomInt } from 'node:crypto';
 import { styleText } from 'node:util';
 import { unlessInterrupted } from '@cairn/toolkit';
-import { watchOutputReader } from './output-reader.ts';
+import { standardOutput, watchOutputReader } from './output-reader.ts';
 
 export type Style = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan' | 'blue' | 'magenta';
 
@@ -115,4 +115,8 @@ export function terminalOn(
   };
 }
 
-export const processTerminal = (): Terminal => terminalOn(process, watchOutputReader());
+export const processTerminal = (): Terminal =>
+  terminalOn(
+    { stdout: standardOutput(), stderr: process.stderr, env: process.env },
+    watchOutputReader(),
+  );
