@@ -150,16 +150,21 @@ Examples:
   eval "$(cairn completion zsh)"           in ~/.zshrc, after compinit
   cairn completion zsh > ~/.zfunc/_cairn   or install it in a directory of $fpath`;
 
-/** Takes the words after `cairn completion`. Throws a usage error for an unsupported shell. */
-export function completionScript([shell, extra]: readonly string[]): string {
+/**
+ * Takes the words after `cairn completion`. Throws a usage error for an unsupported shell. Options are
+ * ignored, because an alias may add `--dir` to every command.
+ */
+export function completionScript(words: readonly string[]): string {
+  const firstOption = words.findIndex((word) => word.startsWith('-'));
+  const [shell, extra] = firstOption < 0 ? words : words.slice(0, firstOption);
   if (shell === undefined) {
     return `${ZSH_HEADER}\nif [ -n "$ZSH_VERSION" ]; then\n${indent(ZSH_SCRIPT)}\nelse\n${indent(BASH_SCRIPT)}\nfi`;
   }
   const script = SCRIPTS.get(shell);
   if (script !== undefined && extra === undefined) return script;
   const fault =
-    script === undefined && !shell.startsWith('-')
+    script === undefined
       ? `Completion supports bash and zsh, but not ${shell}`
-      : `Unknown argument: ${script === undefined ? shell : extra}`;
+      : `Unknown argument: ${extra}`;
   throw usageError(`${fault}. See "cairn completion --help".`);
 }

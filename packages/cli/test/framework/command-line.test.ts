@@ -158,8 +158,8 @@ describe('the command line', () => {
     expect(out).toMatch(/^\d+\.\d+\.\d+$/);
   });
 
-  test('prints a completion script', async () => {
-    const { exitCode, out } = await cairn(['completion']);
+  test.each(['completion', 'completion zsh --dir ledger'])('"%s" prints a script', async (line) => {
+    const { exitCode, out } = await cairn(line.split(' '));
     expect(exitCode).toBe(0);
     expect(out).toContain('--get-yargs-completions');
   });
