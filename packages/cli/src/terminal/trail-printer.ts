@@ -6,6 +6,7 @@ import type { StreamedTransaction, TransactionGroup, VerifiedBlock } from '@cair
 import {
   asHash,
   authorsOf,
+  type Crypto,
   describeRecovery,
   fromHex,
   jsonOfTransaction,
@@ -38,10 +39,13 @@ export class TrailPrinter {
   readonly period: Period;
   readonly #terminal: Terminal;
   readonly #options: TrailOptions;
+  readonly #crypto: Crypto;
   #hasHeader = false;
   #rowCount = 0;
 
-  constructor(terminal: Terminal, options: TrailOptions) {
+  /** `crypto` verifies the authors' signatures, and may already know the results. */
+  constructor(terminal: Terminal, options: TrailOptions, crypto = nodeCrypto) {
+    this.#crypto = crypto;
     this.#terminal = terminal;
     this.#options = options;
     this.period = new Period(options);
@@ -68,7 +72,7 @@ export class TrailPrinter {
     const { json, kind = block.kind } = this.#options;
     if (this.printsTransactions) {
       const { number, hash, channelId } = block;
-      const transactions = selectTransactions(block, span, this.#options);
+      const transactions = selectTransactions(block, span, this.#options, this.#crypto);
       // A recovery that closes the period is included, because it may have lost the period's end.
       if (transactions.length === 0 && recovery === null) return;
       this.#printTransactions({ position: { number, hash, channelId }, transactions }, recovery);
@@ -154,6 +158,7 @@ function selectTransactions(
   block: VerifiedBlock,
   { start, end }: Span,
   { keyPrefix, json, csv }: TrailOptions,
+  crypto: Crypto,
 ): StreamedTransaction[] {
   if (block.kind !== 'data') return [];
   const { number, hash: blockHash, timestamp, timestampMs, certified } = block;
@@ -166,7 +171,7 @@ function selectTransactions(
     // Checking a signature is slow, and the text format does not show the author.
     const showsAuthor = each.author !== undefined && (json || csv);
     const authorship = showsAuthor
-      ? { authorVerified: authorsOf(nodeCrypto).isSigned(each, channelId) }
+      ? { authorVerified: authorsOf(crypto).isSigned(each, channelId) }
       : null;
     selected.push(Object.assign(position, each, keyed, authorship));
   }

@@ -10,6 +10,7 @@ import { readTrust } from '../given-file.ts';
 import { recoveryLines, summarizeErrors, tick } from '../terminal/present.ts';
 import { withProgress } from '../terminal/progress.ts';
 import { type ProofInput, readProofForArchive } from './proof.ts';
+import { withSignatureLookahead } from './signature-lookahead.ts';
 
 export interface ArchiveInput extends ProofInput {
   readonly complete: boolean;
@@ -45,7 +46,7 @@ export async function verifyArchiveAt(
   const archive = await openArchive(address, input, signal);
   const { channel } = archive.genesis;
   const audit = await withProgress(terminal, `verifying ${channel}`, 0, (progress) =>
-    auditArchive({ ...archive, progress }),
+    withSignatureLookahead((lookahead) => auditArchive({ ...archive, lookahead, progress })),
   );
   const recoveries = recoveryLines(audit.recoveries);
   const failure = toAuditError(audit, archive);

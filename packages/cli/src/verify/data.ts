@@ -23,7 +23,7 @@ import {
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { type Disk, type StoreFinding, TreeStore, verifyStore } from '@cairn/store';
 import type { Fault } from './faults.ts';
-import { SignatureLookahead } from './signature-lookahead.ts';
+import { type SignatureLookahead, withSignatureLookahead } from './signature-lookahead.ts';
 
 export interface ChannelAudit {
   readonly channel: string;
@@ -201,9 +201,8 @@ export function auditData(
   const findings: DataFinding[] = [];
   const acceptLostLog = ({ message }: Error) =>
     findings.push({ channel: null, number: null, message });
-  const auditDisk = async (disk: Disk): Promise<DataAudit> => {
+  const auditDisk = async (disk: Disk, lookahead: SignatureLookahead): Promise<DataAudit> => {
     const auditors: Auditors = new Map();
-    const lookahead = new SignatureLookahead();
     for await (const batch of lookahead.readAhead(inBatches(verifyStore(disk)), blockIn)) {
       for (const finding of batch) {
         if (finding.type === 'channel') {
@@ -217,5 +216,7 @@ export function auditData(
     }
     return { channels: [...auditors.values()].map(({ audit }) => audit), findings };
   };
-  return readDisk(directory, auditDisk, { onCheckProgress, acceptLostLog });
+  return withSignatureLookahead((lookahead) =>
+    readDisk(directory, (disk) => auditDisk(disk, lookahead), { onCheckProgress, acceptLostLog }),
+  );
 }

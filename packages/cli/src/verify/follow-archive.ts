@@ -1,6 +1,6 @@
 /**
  * `cairn follow --archive`: prints an archive in the formats of `cairn follow`. Each block is printed
- * from the bytes that were just verified, and only one block is in memory at a time.
+ * from the bytes that were just verified, and memory does not grow with the archive.
  */
 
 import { auditArchive } from '@cairn/archiver';
@@ -27,13 +27,15 @@ import {
   openArchive,
   toAuditError,
 } from './archive.ts';
+import { SignatureLookahead } from './signature-lookahead.ts';
 
 export async function followArchive(
   address: string,
   input: ArchiveInput & TrailOptions,
   { terminal, signal }: Session,
 ): Promise<Result> {
-  const printer = new TrailPrinter(terminal, input);
+  const lookahead = new SignatureLookahead();
+  const printer = new TrailPrinter(terminal, input, lookahead.crypto);
   let last: BlockHeader | undefined;
   try {
     const archive = await openArchive(address, input, signal);
@@ -50,7 +52,7 @@ export async function followArchive(
     };
     // If the reader leaves early, completeness has not been checked.
     terminal.endWithReader(archive.complete ? exitCodes.interrupted : exitCodes.done);
-    const audit = await auditArchive({ ...archive, read });
+    const audit = await auditArchive({ ...archive, lookahead, read });
     const failure = toAuditError(audit, archive) ?? toIdError(printer.period, last!, input);
     if (failure !== null) return { failure };
     printer.end();
@@ -63,6 +65,8 @@ export async function followArchive(
   } catch (error) {
     if (signal.aborted) return { exitCode: exitCodes.interrupted };
     throw withStateFileName(error, input.state);
+  } finally {
+    await lookahead.close();
   }
 }
 

@@ -148,26 +148,30 @@ export async function auditMembers(
   let state: ChainState | null = null;
   let verified = 0;
   const lookahead = new SignatureLookahead();
-  for await (const rows of lookahead.readAhead(reader.rows(), firstCopyIn)) {
-    for (const { number, copies } of rows) {
-      const row = { number, copies: copies.filter(({ member }) => !forked.has(member)) };
-      progress(number + 1, reader.height);
-      // The chain cannot be verified past a block that has no valid copy.
-      if (verified < number) {
-        findings.push(...unreadableIn(row));
-        continue;
+  try {
+    for await (const rows of lookahead.readAhead(reader.rows(), firstCopyIn)) {
+      for (const { number, copies } of rows) {
+        const row = { number, copies: copies.filter(({ member }) => !forked.has(member)) };
+        progress(number + 1, reader.height);
+        // The chain cannot be verified past a block that has no valid copy.
+        if (verified < number) {
+          findings.push(...unreadableIn(row));
+          continue;
+        }
+        const compared = compareCopies(state, row, lookahead.crypto, abandoned);
+        findings.push(...compared.findings);
+        for (const member of compared.forked) forked.add(member);
+        state = compared.state;
+        if (state === null) continue;
+        verified = number + 1;
+        if (compared.recovery !== null) recoveries.push(compared.recovery);
+        if (number !== certified?.number || toHex(state.hash) === certified.hash) continue;
+        const message = 'it differs from the block that a majority of the voters certified';
+        findings.push(...compared.holders.map((member) => ({ member, number, message })));
       }
-      const compared = compareCopies(state, row, lookahead.crypto, abandoned);
-      findings.push(...compared.findings);
-      for (const member of compared.forked) forked.add(member);
-      state = compared.state;
-      if (state === null) continue;
-      verified = number + 1;
-      if (compared.recovery !== null) recoveries.push(compared.recovery);
-      if (number !== certified?.number || toHex(state.hash) === certified.hash) continue;
-      const message = 'it differs from the block that a majority of the voters certified';
-      findings.push(...compared.holders.map((member) => ({ member, number, message })));
     }
+  } finally {
+    await lookahead.close();
   }
   return {
     members: reader.members,

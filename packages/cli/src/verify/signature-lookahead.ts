@@ -13,7 +13,8 @@ import {
   type ChannelConfig,
   type Crypto,
   configOf,
-  decodeBlock,
+  decodeBlockBody,
+  decodeBlockHead,
   decodeKey,
   LedgerError,
   type SignedMessage,
@@ -68,7 +69,16 @@ export class SignatureLookahead {
     this.#inline = inline;
   }
 
-  /** Yields the batches in order, each once the signatures of its blocks have been verified. */
+  /** Stops the threads, which would otherwise keep the process alive. */
+  async close(): Promise<void> {
+    await this.#threads?.close();
+    this.#threads = null;
+  }
+
+  /**
+   * Yields the batches in order, each once the signatures of its blocks have been verified. An error
+   * from `batches` is thrown after the batches that precede it.
+   */
   async *readAhead<T>(
     batches: AsyncIterable<readonly T[]> | Iterable<readonly T[]>,
     blockOf: (item: T) => Uint8Array | undefined,
@@ -81,32 +91,36 @@ export class SignatureLookahead {
       this.#valid = await valid;
       return items;
     };
-    try {
-      for await (const items of batches) {
-        const blocks = items.map(blockOf).filter((bytes) => bytes !== undefined);
-        const signed = blocks.flatMap((bytes) => this.#signaturesIn(bytes));
-        this.#signatureCount += signed.length;
-        if (this.#threads === null && this.#signatureCount > this.#inlineSignatures) {
-          const { SignatureThreads } = await import('@cairn/daemon');
-          this.#threads = new SignatureThreads(availableParallelism());
-        }
-        queue.push({
-          items,
-          // Count unsigned items too. Otherwise, they could make the lookahead queue grow without
-          // bound.
-          signatureCount: Math.max(signed.length, items.length),
-          bytes: blocks.reduce((sum, { length }) => sum + length, 0),
-          valid: this.#verify(signed),
-        });
-        while (total('signatureCount') > LOOKAHEAD_SIGNATURES || total('bytes') > LOOKAHEAD_BYTES) {
-          yield await take();
-        }
+    const errors: unknown[] = [];
+    async function* untilError() {
+      try {
+        yield* batches;
+      } catch (error) {
+        errors.push(error);
       }
-      while (queue.length > 0) yield await take();
-    } finally {
-      await this.#threads?.close();
-      this.#threads = null;
     }
+    for await (const items of untilError()) {
+      const blocks = items.map(blockOf).filter((bytes) => bytes !== undefined);
+      const signed = blocks.flatMap((bytes) => this.#signaturesIn(bytes));
+      this.#signatureCount += signed.length;
+      if (this.#threads === null && this.#signatureCount > this.#inlineSignatures) {
+        const { SignatureThreads } = await import('@cairn/daemon');
+        this.#threads = new SignatureThreads(availableParallelism());
+      }
+      queue.push({
+        items,
+        // Count unsigned items too. Otherwise, they could make the lookahead queue grow without
+        // bound.
+        signatureCount: Math.max(signed.length, items.length),
+        bytes: blocks.reduce((sum, { length }) => sum + length, 0),
+        valid: this.#verify(signed),
+      });
+      while (total('signatureCount') > LOOKAHEAD_SIGNATURES || total('bytes') > LOOKAHEAD_BYTES) {
+        yield await take();
+      }
+    }
+    while (queue.length > 0) yield await take();
+    if (errors.length > 0) throw errors[0];
   }
 
   #verify(signed: readonly SignedMessage[]): Promise<ReadonlySet<string>> {
@@ -119,21 +133,30 @@ export class SignatureLookahead {
   }
 
   #signaturesIn(bytes: Uint8Array): SignedMessage[] {
-    const block = decodeBlock(nodeCrypto, bytes);
-    if (block instanceof LedgerError) return [];
-    const { header, hash, signature } = block;
+    const head = decodeBlockHead(nodeCrypto, bytes);
+    if (head instanceof LedgerError) return [];
+    const { header, hash, signature } = head;
     if (header.kind === 'config') {
-      const config = configOf(block);
+      const block = decodeBlockBody(head, bytes);
+      const config = block instanceof LedgerError ? block : configOf(block);
       this.#config = config instanceof LedgerError ? null : config;
       this.#proposerKeys = new Map(this.#config?.nodes.map(({ id, key }) => [id, decodeKey(key)]));
       return [];
     }
     const author = this.#proposerKeys.get(header.proposer);
     if (author === undefined || author instanceof LedgerError) return [];
-    const hasWriters = this.#config?.policies.writers !== undefined;
     const ofProposer = { author, message: signingBytes(hash), signature };
-    return hasWriters ? [ofProposer, ...authorSignaturesIn(block)] : [ofProposer];
+    if (this.#config?.policies.writers === undefined) return [ofProposer];
+    const block = decodeBlockBody(head, bytes);
+    return block instanceof LedgerError ? [] : [ofProposer, ...authorSignaturesIn(block)];
   }
+}
+
+export function withSignatureLookahead<Result>(
+  work: (lookahead: SignatureLookahead) => Promise<Result>,
+): Promise<Result> {
+  const lookahead = new SignatureLookahead();
+  return work(lookahead).finally(() => lookahead.close());
 }
 
 function authorSignaturesIn({ header, body }: Block): SignedMessage[] {

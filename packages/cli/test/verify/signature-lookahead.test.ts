@@ -37,6 +37,7 @@ test('the main thread rechecks only the signature that the worker threads reject
       else faults.push([result.number, result.reason]);
     }
   }
+  await lookahead.close();
   spy.mockRestore();
   expect({ faults, inline }).toEqual({ faults: [[50, 'SIGNATURE']], inline: 1 });
 }, 60_000);

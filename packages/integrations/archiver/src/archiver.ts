@@ -10,7 +10,7 @@ import { statSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { ChannelClient, VerifiedBlock } from '@cairn/client';
+import type { ChannelClient } from '@cairn/client';
 import { TreeSource } from '@cairn/client/internal';
 import type { LightClient } from '@cairn/client/verification';
 import {
@@ -42,6 +42,7 @@ import { nodeCrypto as crypto } from '@cairn/platform';
 import { removeTree, writeLargeFile } from '@cairn/platform/files';
 import { nullOnCairnError, until } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
+import { BlockReader } from './block-reader.ts';
 import { ChainVerifier } from './chain-verifier.ts';
 import { checkHandover, parseHandover, votersBefore } from './handover.ts';
 import {
@@ -92,7 +93,8 @@ const UNAVAILABLE_CODES: readonly string[] = ['ARCHIVE_UNREACHABLE', 'ARCHIVE_DA
 
 const TRIES_MAX = 8;
 const RETRY_DELAY_MS = 250;
-const STALL_TIMEOUT_MS = 5_000;
+/** Copying small blocks into one buffer costs far less than a write for each of them. */
+const JOINED_BYTES_MAX = 16 * 1024 * 1024;
 
 export class Archiver {
   readonly #options: ArchiverOptions;
@@ -150,15 +152,17 @@ export class Archiver {
     if (!withRest && tiles.size >= complete && !(await this.#predatesRecovery(checkpoint))) {
       return { ...same, blocks: Math.max(tiles.size, older - (older % TILE_WIDTH)) };
     }
-    while (tiles.size < complete) {
-      const file = { index: tiles.size / TILE_WIDTH, width: TILE_WIDTH };
-      const hashes = await this.#hashesOf(checkpoint, file.index);
-      this.#isRepairing = isChecking && tiles.size + TILE_WIDTH <= older;
-      if (this.#isRepairing) await this.#repairBlocks(file, hashes);
-      else await this.#copyBlocks(file, hashes);
-      await this.#append(tiles, hashes);
-      progress(tiles.size, size);
-    }
+    await this.#withReader(complete - 1, async (reader) => {
+      while (tiles.size < complete) {
+        const file = { index: tiles.size / TILE_WIDTH, width: TILE_WIDTH };
+        const hashes = await this.#hashesOf(checkpoint, file.index);
+        this.#isRepairing = isChecking && tiles.size + TILE_WIDTH <= older;
+        if (this.#isRepairing) await this.#repairBlocks(file, hashes);
+        else await this.#copyBlocks(file, hashes, reader);
+        await this.#append(tiles, hashes);
+        progress(tiles.size, size);
+      }
+    });
     this.#isRepairing = false;
     const newest = tiles.copy();
     if (complete < size) await this.#copyPartialFile(newest, checkpoint, withRest);
@@ -264,11 +268,27 @@ export class Archiver {
     return this.#retryUntilVerified(() => this.#tree.blockHashes(checkpoint, index));
   }
 
+  async #withReader(last: number, work: (reader: BlockReader) => Promise<void>): Promise<void> {
+    const { channel, signal } = this.#options;
+    const reader = new BlockReader(channel, last, signal);
+    await work(reader).finally(() => reader.close());
+  }
+
   /** Writes a block file unless an intact copy already exists. */
-  async #copyBlocks(file: BlockFile, hashes: readonly Uint8Array[]): Promise<void> {
+  async #copyBlocks(
+    file: BlockFile,
+    hashes: readonly Uint8Array[],
+    reader: BlockReader,
+  ): Promise<void> {
     if (await this.#hasIntactFile(file, hashes)) return;
     this.#verifier = null;
-    await this.#writeBlocks(file, hashes);
+    await this.#writeBlocks(file, hashes, reader);
+  }
+
+  /** Like `copyBlocks`, but requests no block after this file. */
+  #copySingleFile(file: BlockFile, hashes: readonly Uint8Array[]): Promise<void> {
+    const last = file.index * TILE_WIDTH + file.width - 1;
+    return this.#withReader(last, (reader) => this.#copyBlocks(file, hashes, reader));
   }
 
   /**
@@ -279,7 +299,7 @@ export class Archiver {
     const verifier = this.#verifier;
     const from = file.index * TILE_WIDTH;
     try {
-      await this.#copyBlocks(file, hashes);
+      await this.#copySingleFile(file, hashes);
     } catch (error) {
       if (!(error instanceof CairnError) || !UNAVAILABLE_CODES.includes(error.code)) throw error;
       const isLost = [error.code, error.refusal.error.cause].includes('ARCHIVE_DAMAGED');
@@ -330,41 +350,27 @@ export class Archiver {
     return orThrow(decodeBlock(crypto, (await channel.block(number, { signal })).bytes));
   }
 
-  async #writeBlocks(file: BlockFile, hashes: readonly Uint8Array[]): Promise<void> {
+  async #writeBlocks(
+    file: BlockFile,
+    hashes: readonly Uint8Array[],
+    reader: BlockReader,
+  ): Promise<void> {
     const { channel } = this.#options;
     const from = file.index * TILE_WIDTH;
-    const to = from + file.width - 1;
     await this.#put(blockFilePath(file), async () => {
       // The blocks are buffered (at most 160 MiB) because the file starts with their lengths.
       const blocks: Uint8Array[] = [];
-      for await (const { number, hash, bytes } of this.#blocks(from, to)) {
+      await reader.read(from, from + file.width - 1, ({ number, hash, bytes }) => {
         if (hash !== toHex(hashes[blocks.length]!)) {
           const message = `Block ${number} of ${channel.name} differs from the block that the voters certified. Compare the members with \`cairn verify\`.`;
           throw cairnError('VERIFICATION_FAILED', { channel: channel.name, message });
         }
         blocks.push(bytes);
-      }
-      return [formatBlockLengths(blocks.map(({ length }) => length)), ...blocks];
+      });
+      const parts = [formatBlockLengths(blocks.map(({ length }) => length)), ...blocks];
+      const size = parts.reduce((sum, { length }) => sum + length, 0);
+      return size <= JOINED_BYTES_MAX ? [Buffer.concat(parts)] : parts;
     });
-  }
-
-  async *#blocks(from: number, to: number): AsyncGenerator<VerifiedBlock> {
-    const { channel, signal } = this.#options;
-    for (let next = from; next <= to; next++) {
-      try {
-        const range = { from: next, to, stallTimeoutMs: STALL_TIMEOUT_MS, signal };
-        for await (const block of channel.blocks(range)) {
-          next += 1;
-          yield block;
-        }
-        return;
-      } catch (error) {
-        if (!(error instanceof CairnError && error.retryable)) throw error;
-        // If no orderer has the block, a stream stalls without an explanation. A direct request
-        // reports the reason.
-        yield await channel.block(next, { signal });
-      }
-    }
   }
 
   async #append(tiles: TileWriter, hashes: readonly Uint8Array[]): Promise<void> {
@@ -402,7 +408,8 @@ export class Archiver {
     // file may predate a `cairn recover` that shortened the chain.
     const isArchived = await this.#hasIntactFile({ index, width: TILE_WIDTH }, hashes);
     this.#verifier = null;
-    if (withBlocks && !isArchived) await this.#copyBlocks({ index, width: hashes.length }, hashes);
+    if (withBlocks && !isArchived)
+      await this.#copySingleFile({ index, width: hashes.length }, hashes);
     this.#verifier = null;
     await this.#append(tiles, hashes);
   }

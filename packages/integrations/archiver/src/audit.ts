@@ -30,7 +30,7 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { verificationFailed } from '@cairn/toolkit';
-import { ChainVerifier, type FileValidity } from './chain-verifier.ts';
+import { ChainVerifier, type FileValidity, type Lookahead } from './chain-verifier.ts';
 import { checkHandover, parseHandover } from './handover.ts';
 import {
   type ArchiveSource,
@@ -88,6 +88,8 @@ export interface AuditOptions {
    */
   readonly read?: (block: Block, state: ChainState) => Promise<void>;
   readonly signal: AbortSignal;
+  /** By default, signatures are verified on the caller's thread. */
+  readonly lookahead?: Lookahead;
   readonly progress?: (done: number, total: number) => void;
 }
 
@@ -198,7 +200,7 @@ class FilesAudit {
     this.#tree = new TreeSource(crypto, fetchFromArchive(source));
     this.#checkpoint = checkpoint;
     this.#requiredSize = options.complete ? checkpoint.size : 0;
-    this.#chain = new ChainVerifier(fromHex(genesis.channelId), null);
+    this.#chain = new ChainVerifier(fromHex(genesis.channelId), null, options.lookahead);
   }
 
   get isStopped(): boolean {

@@ -8,14 +8,14 @@ import {
   blockFilePath,
   ChainAuditor,
   type ChainState,
+  type Crypto,
   decodeBlock,
   equalBytes,
   LedgerError,
-  orThrow,
   TILE_WIDTH,
   toHex,
 } from '@cairn/ledger';
-import { nodeCrypto as crypto } from '@cairn/platform';
+import { fastestCrypto } from '@cairn/platform/sodium';
 import { type ArchiveSource, readBlockFile } from './source.ts';
 
 export type FileValidity =
@@ -25,12 +25,35 @@ export type FileValidity =
   /** The blocks are valid but differ from the channel's blocks. */
   | { readonly kind: 'other'; readonly message: string };
 
+const damagedAt = (number: number, fault: string): FileValidity => ({
+  kind: 'damaged',
+  message: `block ${number}: ${fault}`,
+});
+
+type Batches = AsyncIterable<readonly Uint8Array[]>;
+
+/** Verifies the signatures of upcoming blocks in advance, and lets `crypto` use the results. */
+export interface Lookahead {
+  readonly crypto: Crypto;
+  readAhead(batches: Batches, blockOf: (bytes: Uint8Array) => Uint8Array): Batches;
+}
+
+/** Created on first use, and shared because verifiers are cached for each `Crypto`. */
+let inlineCrypto: Crypto | undefined;
+
+function withoutLookahead(): Lookahead {
+  inlineCrypto ??= fastestCrypto();
+  return { crypto: inlineCrypto, readAhead: (batches) => batches };
+}
+
 export class ChainVerifier {
   readonly #channelId: Uint8Array;
   readonly #chain: ChainAuditor;
+  readonly #lookahead: Lookahead;
 
   /** `state` is the chain state after the previous block, or null before block 0. */
-  constructor(channelId: Uint8Array, state: ChainState | null) {
+  constructor(channelId: Uint8Array, state: ChainState | null, lookahead = withoutLookahead()) {
+    this.#lookahead = lookahead;
     this.#chain = new ChainAuditor(state);
     this.#channelId = channelId;
   }
@@ -50,21 +73,27 @@ export class ChainVerifier {
     const pieces = await source.open(blockFilePath(file));
     if (pieces === null) return { kind: 'missing' };
     const hashes: Uint8Array[] = [];
+    const lookahead = this.#lookahead;
+    const { crypto } = lookahead;
+    const batches = lookahead.readAhead(readBlockFile(pieces, file.width), (bytes) => bytes);
     try {
-      for await (const bytes of readBlockFile(pieces, file.width)) {
-        if (hashes.length === count) break;
-        const number = file.index * TILE_WIDTH + hashes.length;
-        const expected = certified?.[hashes.length];
-        const block = orThrow(decodeBlock(crypto, bytes));
-        const position = { channelId: this.#channelId, number, hash: expected };
-        const fault = this.#chain.appendCertified(crypto, block, position);
-        if (fault !== null) return { kind: 'damaged', message: `block ${number}: ${fault}` };
-        if (expected !== undefined && !equalBytes(expected, block.hash)) {
-          const message = `block ${number} is valid, but the voters certified a different block: ${toHex(expected)}`;
-          return { kind: 'other', message };
+      for await (const batch of batches) {
+        for (const bytes of batch) {
+          if (hashes.length === count) return { kind: 'whole', hashes };
+          const number = file.index * TILE_WIDTH + hashes.length;
+          const expected = certified?.[hashes.length];
+          const block = decodeBlock(crypto, bytes);
+          if (block instanceof LedgerError) return damagedAt(number, block.message);
+          const position = { channelId: this.#channelId, number, hash: expected };
+          const fault = this.#chain.appendCertified(crypto, block, position);
+          if (fault !== null) return damagedAt(number, fault);
+          if (expected !== undefined && !equalBytes(expected, block.hash)) {
+            const message = `block ${number} is valid, but the voters certified a different block: ${toHex(expected)}`;
+            return { kind: 'other', message };
+          }
+          hashes.push(block.hash);
+          await onBlock?.(block, this.#chain.state);
         }
-        hashes.push(block.hash);
-        await onBlock?.(block, this.#chain.state);
       }
     } catch (error) {
       if (!(error instanceof LedgerError)) throw error;

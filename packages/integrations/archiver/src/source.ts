@@ -192,18 +192,31 @@ class ByteReader {
   }
 }
 
-/** Yields the blocks of a block file. Throws a `LedgerError` if the file is damaged. */
+/** A batch ends at the first of these limits. One `await` per block would cost more than its hashes. */
+const BATCH_BLOCKS_MAX = 64;
+const BATCH_BYTES_MAX = PIECE_BYTES;
+
+/**
+ * Yields the blocks of a block file in batches. If the file is damaged, throws a `LedgerError` after
+ * the last complete block.
+ */
 export async function* readBlockFile(
   pieces: AsyncIterable<Uint8Array>,
   width: number,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<readonly Uint8Array[]> {
   const reader = new ByteReader(pieces);
   try {
-    const ranges = orThrow(blockRangesIn(await reader.take(BLOCK_LENGTHS_BYTES), width));
-    for (const { start, end } of ranges) {
-      const bytes = await reader.take(end - start);
-      if (bytes.length < end - start) throw damaged('it is too short');
-      yield bytes;
+    const ranges = [...orThrow(blockRangesIn(await reader.take(BLOCK_LENGTHS_BYTES), width))];
+    while (ranges.length > 0) {
+      const offset = ranges[0]!.start;
+      const count = ranges.findIndex(
+        ({ start }, at) => at === BATCH_BLOCKS_MAX || start - offset >= BATCH_BYTES_MAX,
+      );
+      const batch = ranges.splice(0, count < 0 ? ranges.length : count);
+      const bytes = await reader.take(batch.at(-1)!.end - offset);
+      const complete = batch.filter(({ end }) => end - offset <= bytes.length);
+      yield complete.map(({ start, end }) => bytes.subarray(start - offset, end - offset));
+      if (complete.length < batch.length) throw damaged('it is too short');
     }
     if ((await reader.take(1)).length > 0) throw damaged('it is too long');
   } finally {
