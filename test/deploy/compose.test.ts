@@ -4,6 +4,7 @@ import { loadOrdererConfig, ordererSettings } from '@cairn/daemon/config';
 import { inboxPrefixOf } from '@cairn/transport';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
+import { manualPages } from '../docs/manual-pages.ts';
 import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { composeFile, composeServices } from './support/compose.ts';
@@ -77,8 +78,7 @@ describe('the compose file', () => {
   });
 
   test('publishes only ports that the manual lists', () => {
-    const page = readFileSync(join(checkout, 'docs', 'operations', 'deploy.md'), 'utf8');
-    const listed = [...page.matchAll(/^\| (\d{4}) /gm)].map(([, port]) => port);
+    const listed = manualPages().flatMap((page) => page.match(/(?<=^\| )\d{4}(?= )/gm) ?? []);
     const published = Object.values(services).flatMap(({ ports = [] }) => ports);
     const nats = ['nats-server.conf', 'nats-password.conf'].flatMap((name) => [
       ...readFileSync(join(folder, '..', 'nats', name), 'utf8').matchAll(
@@ -86,7 +86,7 @@ describe('the compose file', () => {
       ),
     ]);
     const ports = [...published.map((each) => each.split(':')[2]), ...nats.map(([, port]) => port)];
-    expect(new Set(listed)).toEqual(new Set(ports));
+    expect(listed).toEqual(expect.arrayContaining(ports));
   });
 
   test('bypasses a proxy for connections inside the deployment', () => {

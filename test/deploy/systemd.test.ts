@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { loadOrdererConfig } from '@cairn/daemon/config';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
+import { manualPages } from '../docs/manual-pages.ts';
 import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { findNatsServer } from '../support/nats-server.ts';
@@ -23,12 +24,17 @@ afterAll(() => directory?.remove());
 const valuesOf = (key: string): string[] =>
   [...unit.matchAll(new RegExp(`^${key}=(.*)$`, 'gm'))].map(([, value = '']) => value);
 
-test.each([...units, join(checkout, 'docs', 'operations', 'deploy.md')])(
+test.each(units)(
   '%s requires systemd 251, which introduced the specifier for the credentials directory',
   (file) => {
     expect(readFileSync(file, 'utf8').match(/systemd \d+/g)).toEqual(['systemd 251']);
   },
 );
+
+test('the manual requires the same version of systemd as the units', () => {
+  const versions = manualPages().flatMap((page) => page.match(/systemd \d+/g) ?? []);
+  expect(new Set(versions)).toEqual(new Set(['systemd 251']));
+});
 
 test('the NATS server reads its certificates and key from one consistent snapshot', () => {
   const text = readFileSync(join(folder, 'nats-server.service'), 'utf8');

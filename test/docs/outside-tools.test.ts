@@ -2,15 +2,21 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { listFiles } from './checkout.ts';
+import { manualPages } from './manual-pages.ts';
 
-test('the nginx recipe forwards the port, which the gateway compares with Origin', () => {
-  const page = readFileSync('docs/operations/operate.md', 'utf8');
-  expect(page).toContain('proxy_set_header Host $http_host;');
+test('an nginx recipe forwards the port, which the gateway compares with Origin', () => {
+  const recipes = manualPages()
+    .flatMap((page) => page.match(/```nginx\n[^`]*/g) ?? [])
+    .filter((recipe) => recipe.includes('proxy_pass'));
+  expect(recipes.filter((recipe) => !/proxy_set_header Host \$http_host;/.test(recipe))).toEqual(
+    [],
+  );
 });
 
-test('the advice on renewal sets an expiry first, because an export keeps the old expiry', () => {
-  for (const path of ['docs/operations/alerts.md', 'packages/cli/src/doctor/nats.ts']) {
-    expect(readFileSync(path, 'utf8')).toMatch(/nsc edit user .*--expiry.*\n?.*nsc generate creds/);
+test('advice on renewal sets an expiry first, because an export keeps the old expiry', () => {
+  const texts = [...manualPages(), readFileSync('packages/cli/src/doctor/nats.ts', 'utf8')];
+  for (const text of texts.filter((each) => each.includes('nsc generate creds'))) {
+    expect(text).toMatch(/nsc (add user |edit user [^\n]*--expiry).*nsc generate creds/s);
   }
 });
 

@@ -3,18 +3,19 @@
  * ten times faster, unless the command needs a shell.
  */
 import { execFile } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { writeFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { cairnHere, cairnProgram } from '../support/command.ts';
-import { checkout } from './checkout.ts';
+import { manualPages } from './manual-pages.ts';
 import { play } from './played.ts';
 import { shellCommandsIn } from './shell-commands.ts';
 import { wordsOf } from './transcript.ts';
 
-const page = readFileSync(join(checkout, 'docs', 'operations/operate.md'), 'utf8');
-const traced = shellCommandsIn(page).filter((command) => command.includes('traceparent'));
+const traced = manualPages()
+  .flatMap(shellCommandsIn)
+  .filter((command) => command.includes('traceparent'));
 const steps = [...traced, ...play.split('\n').filter((line) => line !== '')];
 
 let cluster: LocalCluster;

@@ -5,7 +5,8 @@
 
 /**
  * The manual's commands, in an order that works on a local cluster of five orderers. `+` marks an
- * extra step that no page shows, and `~` marks a command that runs until Ctrl-C.
+ * extra step that no page shows, and `~` marks a command that runs until Ctrl-C. A command may stay
+ * here after the manual drops it, because later steps can depend on it.
  */
 export const play = `
 cairn submit -c mychannel 'hello'

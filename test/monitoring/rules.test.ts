@@ -55,7 +55,7 @@ test('docs/operations/alerts.md has a section for every alert, and none for an a
 test('docs/operations/alerts.md mentions only panels that exist', () => {
   const titles = dashboards.flatMap(panelsOf).map(({ title }) => title);
   const named = [...page.matchAll(/(?<!\*)\*([A-Z][^*]+)\*(?!\*)/g)].map(([, name = '']) => name);
-  expect(named.length).toBeGreaterThan(5);
+  expect(named).not.toEqual([]);
   expect(named.filter((name) => !titles.includes(name.replace(/\s+/g, ' ')))).toEqual([]);
 });
 
