@@ -8,9 +8,12 @@ import { argument, commonOptions, option, outputDirectory } from '../../framewor
 import { tick } from '../../terminal/present.ts';
 import { withProgress } from '../../terminal/progress.ts';
 
+/** Scripts written before `--to` existed rely on this target. */
+const DEFAULT_RELEASE = '0.5';
+
 export const downgradeCommand = defineCommand({
   name: 'orderer downgrade',
-  summary: "Convert a stopped orderer's data for a rollback to an earlier release",
+  summary: `Prepare a stopped orderer's data for release ${DEFAULT_RELEASE}, or for the release in --to`,
   examples: {
     'cairn orderer stop orderer5': 'stop the orderer first',
     'cairn orderer downgrade .cairn/data/orderer5 --to 0.9': 'after a crash, before you start 0.9',
@@ -19,19 +22,22 @@ export const downgradeCommand = defineCommand({
   },
   schema: z.object({
     data: argument(outputDirectory, 'Data directory of the orderer'),
-    to: option(z.enum(RELEASES).default('0.5'), 'Release that must open the data', {
+    to: option(z.enum(RELEASES).default(DEFAULT_RELEASE), 'Release that must open the data', {
       valueName: 'RELEASE',
     }),
     ...commonOptions,
   }),
   run: async ({ data, to }, { terminal }) => {
-    const changed = await withProgress(terminal, 'converting ids', 0, (progress) =>
-      downgradeTo(data, to, progress),
+    const changed = await withProgress(
+      terminal,
+      `converting ids for release ${to}`,
+      0,
+      (progress) => downgradeTo(data, to, progress),
     ).catch((error: unknown) => {
       throw error instanceof StoreError ? rejected(error.message) : error;
     });
     const note = changed ? '' : ' There was nothing to do.';
     const text = [`${tick} Release ${to} can now open ${data}.${note}`];
-    return { json: { data, changed }, text };
+    return { json: { data, release: to, changed }, text };
   },
 });
