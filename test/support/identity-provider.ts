@@ -1,6 +1,6 @@
 /**
  * A real OIDC provider, `oidc-provider`, which issues JWT access tokens over HTTPS.
- * Its settings are those of the example in docs/operations/access.md.
+ * docs/reference/deployment.md links to its settings as an example.
  */
 import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { readFileSync } from 'node:fs';
