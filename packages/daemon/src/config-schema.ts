@@ -101,6 +101,12 @@ const ordererFields = z.strictObject({
   directory: path().describe(
     'Path of the data directory. Only one process may use it. Never share it or copy it by hand.',
   ),
+  fullCheck: z
+    .boolean()
+    .optional()
+    .describe(
+      'Check every page of the data file at startup, however the previous run ended, and repair any damage. Remove the setting afterward, because each start then reads the whole file. Default: false.',
+    ),
   trustDiskSync: z
     .boolean()
     .optional()

@@ -162,7 +162,7 @@ export async function runOrderer(
 }
 
 async function openDisk(
-  { config: { directory, trustDiskSync }, state, logger: log }: ProcessContext,
+  { config: { directory, fullCheck = false, trustDiskSync }, state, logger: log }: ProcessContext,
   signer: KeyPair,
   options: Pick<Parameters<typeof openDataDirectory>[0], 'fatal' | 'onLocked' | 'signal'>,
 ): Promise<FileDisk> {
@@ -188,7 +188,7 @@ async function openDisk(
   const callbacks = { onCheckProgress, onBoundedCheck, onUnreadablePage, onPrefetchError };
   try {
     const disk = await openDataDirectory(
-      { ...options, directory, trustDiskSync, ...callbacks },
+      { ...options, directory, fullCheck, trustDiskSync, ...callbacks },
       {
         setAside: ({ error, path, isSalvaged, isRenumbered }) =>
           log.error(
@@ -210,6 +210,7 @@ async function openDisk(
     check.finish();
     isOpen = true;
     if (hasSkippedPages) log.info({}, BOUNDED_CHECK_MESSAGE);
+    if (fullCheck) log.info({}, FULL_CHECK_MESSAGE);
     return disk;
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
@@ -220,6 +221,7 @@ async function openDisk(
 
 const BOUNDED_CHECK_MESSAGE =
   'The previous run did not stop cleanly. Only the newest pages of the data file needed a check.';
+const FULL_CHECK_MESSAGE = 'Every page of the data file was checked, as requested.';
 const RESTART_MESSAGE = 'Start the orderer again. It then checks the whole file and repairs it.';
 const MIGRATED_MESSAGE =
   'The data directory was written by an earlier release of Cairn and was migrated. All blocks are kept.';

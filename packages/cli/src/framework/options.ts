@@ -65,6 +65,10 @@ export const inputFile = (description: string, more?: OptionMeta) =>
 export const toggle = (description: string, more?: OptionMeta) =>
   option(z.boolean().default(false), description, more);
 
+export const fullCheckOption = toggle(
+  'Check every page of the data file before starting, and repair any damage',
+);
+
 export const wholeNumber = (min: number, max = Number.MAX_SAFE_INTEGER) =>
   z.number().int().min(min).max(max);
 

@@ -336,6 +336,8 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'orderer --prefix': ['elsewhere', /elsewhere|No orderer responded/, '--timeout-ms 200'],
   'orderer add --prefix': testedIn('packages/cluster/test/directory/prefix'),
   'orderer rotate-key --sign-with': testedIn('test/cli/keys.long'),
+  'orderer --config --full-check': testedIn('test/cli/full-check.long'),
+  'orderer start --full-check': testedIn('test/cli/full-check.long'),
   'orderer start --timeout-ms': { unprobed: 'It needs an orderer that never catches up.' },
   'orderer restart --timeout-ms': { unprobed: 'It needs an orderer that never catches up.' },
   'orderer stop --force': testedIn('packages/cli/test/commands/orderers-and-channels/stop.long'),

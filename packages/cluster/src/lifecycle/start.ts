@@ -157,6 +157,11 @@ export async function startConsole(clusterDir: ClusterDirectory, url: string): P
   await launchAndWait(clusterDir, gateway, CONSOLE_READY_TIMEOUT_MS, isReady);
 }
 
+interface StartOptions {
+  /** Whether this start checks every page of the data file. */
+  readonly fullCheck?: boolean;
+}
+
 /**
  * Starts the orderer unless it is running. The lock ensures that concurrent commands start it only
  * once.
@@ -164,9 +169,12 @@ export async function startConsole(clusterDir: ClusterDirectory, url: string): P
 export async function launchOrderer(
   clusterDir: ClusterDirectory,
   name: string,
+  { fullCheck = false }: StartOptions = {},
 ): Promise<StartedProcess> {
   const { configFile, environment } = setupInCluster(clusterDir, name);
-  const orderer = cairnProcess(name, ['orderer', '--config', configFile], environment);
+  // Use the variable, because processes.ts recognizes an orderer by its exact command line.
+  const variables = { ...environment, ...(fullCheck && { CAIRN_FULL_CHECK: 'true' }) };
+  const orderer = cairnProcess(name, ['orderer', '--config', configFile], variables);
   const start = (): StartedProcess =>
     runningProcess(clusterDir, name) ?? launch(clusterDir, orderer);
   const started = await withFileLock(clusterDir, start);
@@ -182,9 +190,10 @@ export async function startOrderer(
   clusterDir: ClusterDirectory,
   name: string,
   progress: (step: string) => void = () => {},
+  options: StartOptions = {},
 ): Promise<StartedProcess> {
   const { operations } = requireOrderer(clusterDir, name);
-  const started = await launchOrderer(clusterDir, name);
+  const started = await launchOrderer(clusterDir, name, options);
   let reportAtMs = performance.now() + CHECK_REPORT_INTERVAL_MS;
   const look = async (): Promise<PollResult<StartedProcess>> => {
     const readiness = await fetchReadiness(operations);

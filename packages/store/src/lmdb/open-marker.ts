@@ -46,7 +46,7 @@ export type PreviousRun =
   | 'killed'
   /** No error was recorded, but the volume may have lost power or been detached. */
   | 'interrupted'
-  /** The disk failed or stalled, the files were copied, or the run left no stamp. */
+  /** The disk failed or stalled, the files were copied while marked open, or there is no stamp. */
   | 'suspect'
   | 'crashedAgain';
 

@@ -12,7 +12,8 @@
  *   ended in any other way              | also every tree page
  *   crashed soon after an earlier crash | also the page header of every large value
  *
- * Checks that are cheap because the file is small run on every start.
+ * Checks that are cheap because the file is small run on every start. A copy of a cleanly closed
+ * directory has no marker, so it counts as closed cleanly. `fullCheck` checks everything.
  */
 
 import { join } from 'node:path';

@@ -22,6 +22,7 @@ import { describeRemote, isLocal } from '../../framework/deployment.ts';
 import { defaultMachinesInput, withMachines } from '../../framework/machines.ts';
 import {
   commonOptions,
+  fullCheckOption,
   ordererArgument,
   setting,
   toggle,
@@ -73,6 +74,12 @@ const startTimeoutOption = setting(
 
 const restartSchema = z.object({ ...options, force: forceOption, timeoutMs: startTimeoutOption });
 
+const startSchema = z.object({
+  ...options,
+  fullCheck: fullCheckOption,
+  timeoutMs: startTimeoutOption,
+});
+
 type Input = z.output<typeof restartSchema>;
 
 async function stop(
@@ -103,12 +110,16 @@ async function stop(
 }
 
 async function start(
-  { orderer, timeoutMs, json }: Omit<Input, 'force'>,
+  { orderer, fullCheck, timeoutMs, json }: z.output<typeof startSchema>,
   session: CommandSession,
 ): Promise<Result> {
   const { clusterDir, terminal } = session;
   requireOrderer(clusterDir, orderer);
   if (hasMachines(clusterDir)) {
+    if (fullCheck)
+      throw usageError(
+        `--full-check applies only to a local orderer. Add CAIRN_FULL_CHECK=true to ${clusterDir.ordererEnvironment(orderer)}, and run "cairn deploy". Remove the line afterward.`,
+      );
     const wasRunning = await withMachines(
       defaultMachinesInput(session),
       session,
@@ -117,6 +128,10 @@ async function start(
     return resultOf(orderer, wasRunning ? 'was already running' : 'started');
   }
   const wasRunning = runningProcess(clusterDir, orderer) !== null;
+  if (wasRunning && fullCheck)
+    throw usageError(
+      `${orderer} is already running, so its data file cannot be checked. Run "cairn orderer stop ${orderer}" first.`,
+    );
   if (!(await isNatsRunning(clusterDir))) {
     const message = `The cluster in ${clusterDir.directory} is not running on this machine.`;
     throw unavailable('NOT_RUNNING', [message, ...remoteNotes(session)].join(' '));
@@ -124,7 +139,7 @@ async function start(
   const progress = (step: string): void => {
     if (!json) terminal.note(`  ${step}`);
   };
-  const started = await startOrderer(clusterDir, orderer, progress);
+  const started = await startOrderer(clusterDir, orderer, progress, { fullCheck });
   const wait = { started, timeoutMs, progress };
   const { statusSuffix, stale } = await waitForCatchUp(clusterDir, orderer, wait);
   for (const sentence of stale) terminal.note(sentence);
@@ -178,7 +193,7 @@ export const startCommand = defineCommand({
     'cairn orderer start orderer3 --json': 'print the result as JSON',
     'cairn up': 'start the whole cluster instead',
   },
-  schema: z.object({ ...options, timeoutMs: startTimeoutOption }),
+  schema: startSchema,
   run: start,
 });
 
@@ -195,6 +210,6 @@ export const restartCommand = defineCommand({
   schema: restartSchema,
   run: async (input, session) => {
     await stop(input, session);
-    return await start(input, session);
+    return await start({ ...input, fullCheck: false }, session);
   },
 });

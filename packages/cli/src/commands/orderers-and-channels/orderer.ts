@@ -37,6 +37,7 @@ import {
   clusterPrefixOption,
   connectionOptionNames,
   connectionOptions,
+  fullCheckOption,
   names,
   option,
   optionalText,
@@ -85,6 +86,7 @@ const schema = z.object({
       'rotate-key': 'Configuration file (YAML) of a stopped orderer on this machine',
     },
   }),
+  fullCheck: fullCheckOption,
   all: toggle(
     'Rotate all keys, starting with the named orderer. Without a name, do two rounds, because any key could be the stolen one',
     { descriptionByAction: { add: 'With --machine: join every channel' } },
@@ -236,7 +238,7 @@ function noteUnfinished({ clusterDir, terminal }: CommandSession): void {
 }
 
 async function runInForeground(
-  { config: path }: Input,
+  { config: path, fullCheck }: Input,
   { terminal, signal }: Session,
 ): Promise<number> {
   if (path === undefined) throw usageError('--config is missing. See "cairn orderer --help".');
@@ -244,7 +246,10 @@ async function runInForeground(
   process.on('SIGHUP', () => reopenLog());
   // Imported lazily, so that other commands do not pay for loading the orderer.
   const { runOrderer } = await import('@cairn/daemon');
-  const config = loadOrdererConfig(path, terminal.environment);
+  const config = {
+    ...loadOrdererConfig(path, terminal.environment),
+    ...(fullCheck && { fullCheck }),
+  };
   requireAccess(config.directory);
   const fatal = (error: Error): void => exitImmediately(terminal, error);
   const running = await runOrderer(config, { fatal, signal }).catch((error: unknown) => {
@@ -302,7 +307,7 @@ export const ordererCommand = defineCommand({
     'rotate-key --all': ['name', 'signWith', ...connectionOptionNames],
     'rotate-key <name>': ['signWith', ...connectionOptionNames],
     'rotate-key --config': [],
-    '--config': [],
+    '--config': ['fullCheck'],
   },
   run: async (input, session) => {
     if (input.action === undefined) return await runInForeground(input, session);
