@@ -1,4 +1,12 @@
-/** Installs and builds `grafana/preview` on first use, because `npm ci` in the root omits it. */
+/**
+ * Installs and builds `grafana/preview` on first use, because `npm ci` in the root omits it.
+ *
+ * The preview and the dashboard tests use `@grafana/data`, which has the Apache license. Grafana's
+ * panel plugins and its Prometheus data source are under the AGPL, so the preview reproduces the
+ * few behaviors that it needs. `@grafana/data` needs about 200 packages, so the preview has its own
+ * lock file. That file keeps ESLint at version 9, because the dependencies of later versions
+ * require Node.js 22.
+ */
 import { exec } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -9,6 +9,9 @@
  * Load also causes slow replies, and a reply does not identify its sender, so only a comparison can
  * tell the two apart. Reads follow a detour only while the leader halves their average delay, which
  * is the time that a reply takes beyond the baseline of its kind.
+ *
+ * Sending every read twice would double the load. Lookups use `fetch.<orderer>` on a detour,
+ * because existing NATS permissions do not cover a new subject.
  */
 import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';

@@ -7,6 +7,10 @@
  * counts the records of that series. Normalization is lossy, so an id only locates a candidate
  * transaction, and `import-plan.ts` then compares the payloads. Alternatively, ids can come from a
  * column, or from a prefix and the line number.
+ *
+ * If a record's id already belongs to different data, a fallback id is derived from the record's
+ * exact values. A hash of the raw bytes would change with the file's separators or quoting, and the
+ * next import would create a duplicate.
  */
 import { createHash } from 'node:crypto';
 import { transactionIdOf } from '@cairn/client';

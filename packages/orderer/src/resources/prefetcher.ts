@@ -13,6 +13,9 @@
  *   Overload therefore delays the start of reads, but wastes no work.
  * - A read that cannot start in time expires, so the disk does not work for callers that have left.
  * - Users have equal shares of the running and of the waiting reads.
+ *
+ * The cost is more CPU time per cold read, and a cache that fills more slowly after a reboot. The
+ * scrub and a submission's check for a duplicate id always read directly.
  */
 import { type CachedRange, type Disk, keyName } from '@cairn/store';
 import { Lanes, SoftQuota } from '@cairn/transport';

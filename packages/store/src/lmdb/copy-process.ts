@@ -12,6 +12,14 @@
  *
  * A private lock file would not work. It keeps the transaction id from when the file was opened, so
  * the copy's header could be older than its pages.
+ *
+ * Only the orderer completes the copy's headers and renames it, so a child that outlives the
+ * orderer leaves no valid backup.
+ *
+ * LMDB does not read the newest header atomically, with or without its lock file. If the child is
+ * suspended within those few instructions for two or more commits, the backup can fail, or have a
+ * header that does not match its pages. `cairn verify --data` reports that mismatch, and
+ * `cairn orderer restore` salvages the backup. No test reproduces this race.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

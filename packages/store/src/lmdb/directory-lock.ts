@@ -14,6 +14,10 @@
  *
  * A reader locks only a directory that already has a lock. Reading a backup therefore needs neither
  * sockets nor write access, and adds no file to it.
+ *
+ * Backups are kept on buckets, exFAT disks and read-only mounts, which cannot hold a socket.
+ * Without a lock, a reader keeps LMDB's lock file in a temporary directory, and fails if the data
+ * file changes while it reads.
  */
 
 import { existsSync, statSync } from 'node:fs';

@@ -6,6 +6,9 @@
  *
  * The walk holds no transaction, so a page can be reused while it is read. That is harmless, because
  * no value is returned. Every loop and every read is bounded, whatever a page contains.
+ *
+ * LMDB's `prefetch` would also share libuv's threads with the log. Read-ahead stays enabled for the
+ * memory map, or every sequential read would fault once per page.
  */
 
 export interface WalkRequest {

@@ -1,6 +1,12 @@
 /**
  * The subset of gRPC over HTTP/2 that streaming RPCs need. Each message is framed as a zero byte, a
  * four-byte length, and the message bytes.
+ *
+ * The adapter needs raw messages, because signatures and hashes cover the exact bytes, and must
+ * update its trusted CAs whenever a channel configuration changes. `@grpc/grpc-js`, which the tests
+ * use as an independent client, could replace this layer if its per-call cost is low enough and it
+ * can change CAs at run time. Until then, this file has to handle HTTP/2 details such as GOAWAY
+ * frames and Node.js's limit on stream resets.
  */
 import { createHash } from 'node:crypto';
 import { once, setMaxListeners } from 'node:events';
