@@ -4,6 +4,10 @@
  * Most of the cost is per message, block and sync, regardless of their contents. A lone transaction
  * is therefore submitted immediately, and batches grow with the load. These timings affect only
  * when transactions are submitted, and not how the chain is derived from them.
+ *
+ * Under a steady load, `pacer.ts` makes all adapters submit at the same wall-clock moments, so that
+ * their batches share one Cairn block. That works best with synchronized clocks, and a
+ * `BatchTimeout` below `DELAY_MS_MAX` disables it.
  */
 
 /**
