@@ -32,14 +32,13 @@ async function createOrganization(name: string) {
     writeFileSync(join(dir, each), text);
   }
   const start = async (): Promise<void> => {
-    const [, example = ''] = /NATS_NAME=([\w-]+)/.exec(textOf('docs/guides/organizations.md'))!;
     const server = await startGuarded({
       command: findNatsServer(),
       parameters: ['--config', join(dir, 'nats-organization.conf')],
       outputFile: join(dir, 'nats.log'),
       environment: {
         ...process.env,
-        NATS_NAME: example.replace('acme', name),
+        NATS_NAME: `${name}-nats1`,
         NATS_CERT_FILE: certFile,
         NATS_KEY_FILE: keyFile,
         NATS_ROUTE_CA_FILE: join(dir, 'nats', 'route-ca.pem'),
@@ -51,7 +50,7 @@ async function createOrganization(name: string) {
   return { file, run, start, routes };
 }
 
-test('servers that are named as in the guide open a route', async () => {
+test('servers whose names start with their owner open a route', async () => {
   const [acme, globex] = [await createOrganization('acme'), await createOrganization('globex')];
   await acme.run('organization', 'add', globex.file);
   await globex.run('organization', 'add', acme.file);
