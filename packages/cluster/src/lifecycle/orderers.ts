@@ -167,7 +167,7 @@ export async function removeOrderer(
   // The only seed of a remote orderer is on its machine, where the operator destroys it next.
   if (!hasSeed && remoteData === null && inventory.gaps.length > 0) {
     observer.onWarning(
-      `Keep the signing key on the machine of ${name} for now, because ${describeGaps(inventory.gaps)}. See "Retire an orderer" in docs/operations/maintain.md.`,
+      `Keep the signing key on the machine of ${name} for now, because ${describeGaps(inventory.gaps)}. If the key is already lost, no action is needed. See "Retire an orderer" in docs/operations/maintain.md.`,
     );
   }
   return { name, kept: remoteData ?? kept };
