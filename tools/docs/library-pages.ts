@@ -254,17 +254,44 @@ class Page {
     ]);
   }
 
-  /** A result links to an exported base type, but all options of a call are listed in one table. */
+  /** Describes only the type's own members, and links to the types that describe the others. */
   #body(declaration: Declaration, members: readonly Declaration[]): string[] {
     const { name, signatures, references } = declaration;
     const bases = [...references.values()].map((symbol) => this.#entries.get(symbol));
     const isExported = bases.every((base) => base !== undefined && base.section !== SUPPORTING);
     if (signatures.length === 0 || name.endsWith('Options') || !isExported) {
-      return this.#members(name, members);
+      const own = members.filter((member) => this.#findOwner(name, member) === undefined);
+      return [...this.#members(name, own), this.#inherited(name, members)];
     }
     const links = signatures.map((base) => this.#inlineType(base, declaration));
     const own = members.filter(({ owner }) => owner === name);
     return [`Extends ${links.join(' and ')}.`, ...this.#members(name, own)];
+  }
+
+  /** Returns the other entry whose table describes a field of the type `name`, if there is one. */
+  #findOwner(name: string, member: Declaration): Entry | undefined {
+    if (member.owner === name || isMethod(member)) return undefined;
+    return [...this.#entries.values()].find(
+      (entry) =>
+        entry.declaration.name === member.owner &&
+        isDetailed(entry) &&
+        entry.declaration.members?.some(
+          (other) => other.name === member.name && other.description === member.description,
+        ),
+    );
+  }
+
+  /** Names every inherited field, because a type may inherit only some fields of its base. */
+  #inherited(name: string, members: readonly Declaration[]): string {
+    const fieldsByOwner = new Map<Entry, string[]>();
+    for (const member of members) {
+      const owner = this.#findOwner(name, member);
+      if (owner) fieldsByOwner.set(owner, [...(fieldsByOwner.get(owner) ?? []), code(member.name)]);
+    }
+    const lists = [...fieldsByOwner].map(
+      ([owner, fields]) => `${fields.join(', ')} from ${this.#link(owner)}`,
+    );
+    return lists.length === 0 ? '' : `Inherits ${lists.join(', and ')}.`;
   }
 
   #members(owner: string, members: readonly Declaration[]): string[] {
