@@ -18,8 +18,8 @@ This page describes every \`cairn\` command and its options. If you work from a 
 [put the CLI on your PATH](../getting-started.md#install). For examples, add \`--help\` to a command or an action, as in
 \`cairn channel create --help\`.
 
-An option takes precedence over its environment variable. With \`--json\`, standard output contains only JSON, with one
-object per line. Progress messages go to standard error. Set \`NO_COLOR\` to disable colors.
+An option takes precedence over its environment variable. \`--json\` prints one object per line.
+Progress messages go to standard error. Set \`NO_COLOR\` to disable colors.
 
 An option that does not apply to the selected action is a usage error, and so is a second value for a list, a filter or an
 input. If you repeat a setting such as \`--dir\`, \`--server\` or \`--port\`, the last value wins. Options that cannot change
@@ -89,7 +89,7 @@ const shared = new Map(uses.filter(isShared).map((option) => [option.flag, optio
 const sharedSections = `
 ## Shared options
 
-Several commands accept the following options. Each command's section lists the ones that apply.
+Each command's section lists the shared options that it accepts.
 
 ${optionTable([...shared.values()])}
 ### Connection options
@@ -98,33 +98,76 @@ In those lists, "connection" stands for all of the following options. \`cairn he
 
 ${optionTable(listConnectionOptions())}`;
 
-function flagList(options: readonly Option[], connects: boolean): string {
+function listFlags(options: readonly Option[], connects: boolean): string[] {
   const flags = options
     .filter(({ positional }) => !positional)
     .map(({ flag }) => code(`--${flag}`));
-  return [...flags, ...(connects ? ['connection'] : [])].join(', ');
+  return [...flags, ...(connects ? ['connection'] : [])];
 }
 
-function section(command: Command): string {
-  const { name, positionals, summary } = command;
-  const { connects, general, groups } = groupOptions(command, command.options);
-  const sharedFlags = flagList(general.filter(isShared), connects);
-  const sharedText =
-    sharedFlags === '' ? '' : ` [Shared options](#shared-options): ${sharedFlags}.`;
+/** Lists the options of all actions once, so that the table shows how the actions differ. */
+function actionTable(command: Command): string {
   const actions = actionsOf(command).map((action) => {
     const used = groupOptions(command, optionsOfAction(command, action.name, action.usage));
-    return [
-      code(`${name} ${action.usage}`),
-      sentence(action.summary),
-      flagList(used.general, used.connects),
-    ];
+    return { ...action, flags: listFlags(used.general, used.connects) };
   });
+  const isCommon = (flag: string) => actions.every(({ flags }) => flags.includes(flag));
+  const common = actions[0]?.flags.filter(isCommon) ?? [];
+  const rows = actions.map(({ usage, summary, flags }) => [
+    code(`${command.name} ${usage}`),
+    sentence(summary),
+    flags.filter((flag) => !isCommon(flag)).join(', '),
+  ]);
+  const introduction = `[Options](#shared-options) of every action: ${common.join(', ')}.`;
+  return ` ${introduction}\n\n${table(['Action', 'Description', 'Other options'], rows)}\n`;
+}
+
+const titleOf = ({ name, positionals }: Command): string => `cairn ${name} ${positionals}`.trim();
+
+/** A shorter description is easier to repeat than to look up. */
+const REPEATED_LENGTH_MAX = 60;
+
+/** Returns the earlier command whose section has the same description of an option, if any. */
+function findEarlier(command: Command, option: Option): Command | undefined {
+  if (option.positional || describeOption(option).length <= REPEATED_LENGTH_MAX) return undefined;
+  const line = optionLine(option);
+  return shown
+    .slice(0, shown.indexOf(command))
+    .find(({ options }) => options.some((other) => optionLine(other) === line));
+}
+
+function optionList(command: Command, options: readonly Option[]): string {
+  const owners = options.map((option) => findEarlier(command, option));
+  const ownedBy = (owner: Command | undefined) => options.filter((_, at) => owners[at] === owner);
+  const references = [...new Set(owners)]
+    .filter((owner) => owner !== undefined)
+    .map((owner) => {
+      const anchor = titleOf(owner)
+        .replace(/[^\w -]/g, '')
+        .replaceAll(' ', '-');
+      const flags = listFlags(ownedBy(owner), false).join(', ');
+      return `- ${flags}: As for [${code(`cairn ${owner.name}`)}](#${anchor}).\n`;
+    });
+  return [...ownedBy(undefined).map(optionLine), ...references].join('');
+}
+
+/** The table of actions lists the values of these arguments. */
+const selectsAction = ({ positional, key }: Option): boolean =>
+  positional && ['action', 'step'].includes(key);
+
+function section(command: Command): string {
+  const { connects, general, groups } = groupOptions(command, command.options);
+  const hasActions = actionsOf(command).length > 0;
+  const sharedFlags = listFlags(general.filter(isShared), connects).join(', ');
+  const sharedText =
+    sharedFlags === '' ? '\n' : ` [Shared options](#shared-options): ${sharedFlags}.\n`;
+  const own = general.filter((each) => !isShared(each) && !(hasActions && selectsAction(each)));
   return [
-    `\n## ${code(`cairn ${name} ${positionals}`.trim())}\n`,
-    `${sentence(summary)}${sharedText}\n`,
-    actions.length === 0 ? '' : `\n${table(['Action', 'Description', 'Options'], actions)}\n`,
-    ...general.filter((option) => !isShared(option)).map(optionLine),
-    ...groups.map(({ title, options }) => `\n${title}:\n${options.map(optionLine).join('')}`),
+    `\n## ${code(titleOf(command))}\n`,
+    sentence(command.summary),
+    hasActions ? actionTable(command) : sharedText,
+    optionList(command, own),
+    ...groups.map(({ title, options }) => `\n${title}:\n${optionList(command, options)}`),
   ].join('');
 }
 
