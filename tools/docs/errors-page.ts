@@ -4,8 +4,8 @@ import { code, generatedNote, table } from './markdown.ts';
 
 const introduction = `# Error codes
 
-The NATS API, the REST API and the CLI report the same errors. Each error has a status number, a stable code, a message,
-and a flag that indicates whether retrying the same request may succeed.
+The NATS API, the REST API and the CLI report the same errors. \`retryable\` indicates whether retrying
+the same request may succeed, and [resubmitting with the same id](../guarantees.md#exactly-once-submission) is always safe.
 
 \`\`\`json
 {"status":503,"error":{"code":"NOT_LEADER","message":"...","retryable":true,"retryAfterMs":200,"leader":"orderer2"}}
@@ -28,11 +28,7 @@ A submission's \`OUTCOME_UNKNOWN\` from any of these always has one. Pass \`time
 | The channel is frozen. | \`FROZEN\` |
 | NATS no longer accepts the login of the client or the gateway. | \`NOT_AUTHENTICATED\`. The error is retryable, because the client keeps reconnecting, but an operator must restore or replace the login. |
 
-A REST stream outlasts an outage. Every 5 seconds, it sends a \`waiting\` event with the error, whereas the stream of an idle
-channel sends only comments. Keep reading: the stream resumes by itself, and skips nothing.
-
-Resubmitting a transaction with the same id is always safe. A channel commits each id at most once, and a resubmission with
-the same payload returns the original receipt. \`OUTCOME_UNKNOWN\` is retryable unless its \`cause\` is \`CLIENT_CLOSED\` or
+\`OUTCOME_UNKNOWN\` is retryable unless its \`cause\` is \`CLIENT_CLOSED\` or
 \`CHANNEL_NOT_FOUND\`, in which case you must fix the cause first. With the cause \`CHANNEL_REMOVED\`, it can be final, so
 always check the error's \`retryable\` field.
 

@@ -109,7 +109,7 @@ Every orderer and every \`cairn gateway\` serves the following routes for all ch
 of all responses. If the gateway requires tokens, send the header \`Authorization: Bearer TOKEN\`.
 
 An error response has an HTTP status and a JSON body, as described in [Error codes](errors.md). Any route can return 400,
-401, 403, 421 or 429, and a retryable 503 if the token cannot be checked.
+401, 403, 421 or 429, and a retryable 503 if the token cannot be checked. The routes of a channel can also return 404 and 503.
 
 Blocks and tiles have an \`ETag\`. A read returns 304 if \`If-None-Match\` lists that tag, and 412 if \`If-Match\` does not.
 
@@ -126,7 +126,7 @@ curl -N http://127.0.0.1:8080/v1/channels/mychannel/events
 
 To submit a file, use \`--data-binary @FILE\`. With \`--data\` or \`-d\`, curl removes the file's line breaks.
 
-A payload can be any bytes, but must not be empty. By default, a transaction is limited to 256 KiB, including its id and
+By default, a transaction is limited to 256 KiB, including its id and
 [encoding](format.md#block-layout) (see [\`batch.maxTransactionBytes\`](configuration.md#channel-definition)). A larger one gets 413 \`TRANSACTION_TOO_LARGE\`.
 After an early rejection, the server discards the rest of the body, so that the client can finish sending and read the response.
 It closes the connection after about 256 MiB, or after \`http.bodyTimeoutMs\`.
@@ -143,14 +143,13 @@ To submit several transactions in one request, post them to \`/v1/channels/mycha
 ${JSON.stringify(batchExample)}
 \`\`\`
 
-New transactions are committed in request order, and the response has a separate outcome for each. Here, the second id is invalid because it contains a space:
+The response has a separate outcome for each. Here, the second id is invalid because it contains a space:
 
 \`\`\`json
 ${JSON.stringify(outcomesExample)}
 \`\`\`
 
-To commit several transactions together or not at all, post them as an atomic batch. Each has an \`id\`, or a \`key\` and the
-newest version \`after\` which to append. The response has \`receipts\`, or a single error. The
+An atomic batch returns \`receipts\`, or a single error. The
 [library's rules and errors](library.md#channelclientsubmitatomic) apply, and unknown parameters and fields are rejected.
 
 \`\`\`sh
@@ -193,7 +192,7 @@ This command streams the versions of all keys that start with \`account-\`, as S
 curl -N 'http://127.0.0.1:8080/v1/channels/mychannel/transaction-events?keyPrefix=account-&from=oldest'
 \`\`\`
 
-Each event has the matching transactions of one block, which the gateway has verified. An atomic batch is never split between events.
+The gateway verifies each block, and never splits an atomic batch between events.
 
 \`\`\`text
 event: transactions
@@ -208,7 +207,9 @@ To process every transaction exactly once, follow these rules, as [follow.py](..
    the first event reports the starting position, and others report progress once a second while blocks are skipped.
 3. After a restart or a lost connection, send the saved id as \`Last-Event-ID\`, to any gateway. The header overrides \`from\`.
    Also save \`position.channelId\` and send it as \`Cairn-Channel-Id\`, so that an outage is not reported as a missing channel.
-4. Stop after an error that is not \`retryable\`, whether it is the response or an \`ended\` event. \`CHANNEL_MISMATCH\` means that the
+4. Keep reading after a \`waiting\` event, which reports the error every 5 seconds during an outage. The stream resumes by
+   itself, and skips nothing. The stream of an idle channel sends only comments.
+5. Stop after an error that is not \`retryable\`, whether it is the response or an \`ended\` event. \`CHANNEL_MISMATCH\` means that the
    channel was re-created, or that \`cairn recover\` discarded blocks that you have processed.
 
 All event streams of a gateway share a budget of 4,000 socket writes per second, and each write carries the events that are
@@ -311,8 +312,11 @@ Integers such as \`timestampMs\` are marked as \`int64\`. In C#, pass a block nu
 
 `;
 
-/** Statuses that any route can return. The page lists them once, in its introduction. */
+/** Statuses that the page lists once, in its introduction. */
 const OF_ANY_ROUTE = [400, 401, 403, 421, 429];
+const OF_ANY_CHANNEL_ROUTE = [...OF_ANY_ROUTE, 404, 503];
+
+const isOfChannel = (path: string): boolean => path.includes('{channel}');
 
 const routeRow = ({
   method,
@@ -325,7 +329,9 @@ const routeRow = ({
   code(`${method} ${path}`),
   sentence(summary) + (body === undefined ? '' : ` Body: ${sentence(body)}`),
   sentence(returns),
-  errorStatuses.filter((status) => !OF_ANY_ROUTE.includes(status)).join(', '),
+  errorStatuses
+    .filter((status) => !(isOfChannel(path) ? OF_ANY_CHANNEL_ROUTE : OF_ANY_ROUTE).includes(status))
+    .join(', '),
 ];
 
 /** Routes that differ only in their paths share a row. */
@@ -353,7 +359,7 @@ function parameterRows(routes: readonly ShownRoute[]): string[][] {
       rows.set(key, [...(rows.get(key) ?? []), route]);
     }
   }
-  const ofChannels = routes.filter(({ path }) => path.includes('{channel}'));
+  const ofChannels = routes.filter(({ path }) => isOfChannel(path));
   return [...rows].map(([key, taking]) => {
     const others = ofChannels.filter((route) => !taking.includes(route)).map(shortName);
     const except = others.length === 0 ? '' : `, except ${others.join(', ')}`;
