@@ -1,7 +1,14 @@
 /**
- * The envelope of every frame between orderers, as specified in docs/reference/nats.md. Only this
- * module reads and writes it. The sender's name is in the subject, which NATS permissions bind to
- * the login key.
+ * The envelope of every frame between orderers. Only this module reads and writes it. The sender's
+ * name is in the subject, which NATS permissions bind to the login key. Integers are big-endian.
+ *
+ *   frame := version u8 | kind u8 | MAC length u8 | receiver count u8 | sender's node id u32
+ *          | number of the sender's data directory u64 | channel id 32
+ *          | receivers' node ids, u32 each | body
+ *
+ * The receiver count is 0 if the subject identifies the receiver. In `heartbeats`, the body is
+ * followed by the names of the configuration fields and optional frames that the sender
+ * understands, and by the length of that text (u32).
  *
  * Frames are first written as version 5, with a MAC length of 0. `macs.ts` converts them to
  * version 6, with 16-byte MACs. The two versions have the same layout up to the end of the body.
