@@ -153,7 +153,7 @@ function optionList(command: Command, options: readonly Option[]): string {
 
 /** The table of actions lists the values of these arguments. */
 const selectsAction = ({ positional, key }: Option): boolean =>
-  positional && ['action', 'step'].includes(key);
+  positional === true && ['action', 'step'].includes(key);
 
 function section(command: Command): string {
   const { connects, general, groups } = groupOptions(command, command.options);
