@@ -140,7 +140,7 @@ describe('a block signed by an authorized proposer', () => {
     'is dropped with the error %s, because it could be valid at another position in the log (%#)',
     (reason, wish) => {
       const { bytes, header } = blockFor(wish);
-      expect(judge(entry(bytes, header.kind))).toEqual({ kind: 'drop', reason });
+      expect(judge(entry(bytes, header.kind))).toEqual({ kind: 'drop', reason, number: 1 });
     },
   );
 
@@ -174,20 +174,20 @@ describe('a block signed by an authorized proposer', () => {
   test('is dropped on a ROOT error, because no signature covers the body itself', () => {
     const bytes = Uint8Array.from(blockFor({}).bytes);
     bytes[bytes.length - 1]! ^= 1;
-    expect(judge(entry(bytes))).toEqual({ kind: 'drop', reason: 'ROOT' });
+    expect(judge(entry(bytes))).toEqual({ kind: 'drop', reason: 'ROOT', number: 1 });
   });
 
   test('is dropped if its body is unreadable', () => {
     const { bytes } = blockFor({});
     for (const broken of [bytes.subarray(0, bytes.length - 1), Buffer.concat([bytes, one[0]!])]) {
-      expect(judge(entry(broken))).toEqual({ kind: 'drop', reason: 'MALFORMED' });
+      expect(judge(entry(broken))).toEqual({ kind: 'drop', reason: 'MALFORMED', number: 1 });
     }
   });
 
   test('is dropped if its entry has the wrong kind, which the signature does not cover', () => {
     const next = changeSettings(config, { batch: { ...config.batch, timeoutMs: 20 } });
     const changed = blockFor(configWish(next));
-    const dropped = { kind: 'drop', reason: 'KIND' };
+    const dropped = { kind: 'drop', reason: 'KIND', number: 1 };
     expect(judge(entry(changed.bytes, 'data'))).toEqual(dropped);
     expect(judge(entry(blockFor({}).bytes, 'config'))).toEqual(dropped);
   });
@@ -197,6 +197,7 @@ describe('a block signed by an authorized proposer', () => {
     const bad = blockFor({ header: { number: parseBlockNumber(2) } });
     expect(judge(entry(good.bytes), entry(bad.bytes, 'data', 3))).toMatchObject({
       kind: 'drop',
+      number: 2,
       reason: 'PREVIOUS_HASH',
     });
   });
@@ -209,11 +210,11 @@ describe('input from an unauthorized sender', () => {
     ['SIGNATURE', 'of a stranger', { signer: stranger }],
     ['SIGNATURE', 'of another voter', { signer: signers[1]! }],
   ])('%s: a block %s is dropped', (reason, _, wish) => {
-    expect(judge(entry(blockFor(wish).bytes))).toEqual({ kind: 'drop', reason });
+    expect(judge(entry(blockFor(wish).bytes))).toEqual({ kind: 'drop', reason, number: 1 });
   });
 
   test('bytes that are not a block, and a no-op with content, are dropped', () => {
-    const dropped = { kind: 'drop', reason: 'MALFORMED' };
+    const dropped = { kind: 'drop', reason: 'MALFORMED', number: 1 };
     expect(judge(entry(Uint8Array.of(1, 2, 3)))).toEqual(dropped);
     expect(judge(entry(new Uint8Array(0)))).toEqual(dropped);
     expect(judge(entry(Uint8Array.of(1), 'noop'))).toEqual(dropped);
@@ -323,6 +324,7 @@ describe('the configuration used for validation', () => {
     const onBase = blockFor({ header: { proposer: 3 }, signer: signers[2]! });
     expect(log.checkAppend(append(entry(onBase.bytes)), raft)).toEqual({
       kind: 'drop',
+      number: 1,
       reason: 'PROPOSER',
     });
   });

@@ -201,7 +201,7 @@ const rows = {
     title: 'Block rejected',
     message: 'The member cannot catch up, because it keeps rejecting a block from the leader.',
     nextStep:
-      'Find the member with the invalid copy by running "cairn verify", and read CairnBlocksRefused in docs/operations/alerts.md.',
+      'Find the invalid copy with "cairn verify", and read CairnBlocksRefused in docs/operations/alerts.md.',
     runbook: 'docs/operations/alerts.md#cairnblocksrefused',
   },
   DATA_DAMAGED: {
