@@ -214,7 +214,7 @@ export const clusterOptions = {
   ),
   channelsDir: setting(
     optionalText,
-    'Directory of channel definitions (*.yaml); a new cluster uses ./channels if it exists, or else creates one channel',
+    'Directory of channel definitions (*.yaml); a new cluster uses ./channels if it exists, or else creates one channel; an existing cluster keeps its directory',
   ),
 };
 
