@@ -148,7 +148,7 @@ async function certifiedCheckpoint(
     requiredFiles === '' ? '' : ` ${source.nameOf(requiredFiles.replace(' ', '/'))} was read last.`;
   const help =
     found.code === 'OTHER_HISTORY' || found.code === 'TOO_FEW_SIGNATURES'
-      ? ` If the channel was recovered, pass --state with the output of "cairn channel info -c ${channel} --state".`
+      ? ` If the channel was recovered, pass --state with a trusted state, which its operator gets from "cairn channel info -c ${channel} --state".`
       : '';
   throw verificationFailed(`${name} failed verification: ${found.message}.${handover}${help}`);
 }
