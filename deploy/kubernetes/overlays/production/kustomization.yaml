@@ -84,6 +84,8 @@ patches:
       # data. Before Kubernetes 1.32, fsGroup may not apply in this mode (docs/operations/deploy.md).
       - { op: replace, path: /spec/volumeClaimTemplates/0/spec/accessModes, value: [ReadWriteOncePod] }
       - { op: replace, path: /spec/volumeClaimTemplates/0/spec/resources/requests/storage, value: 100Gi }
+      # The class cannot change after the first apply. Without this line, the default class is used.
+      # - { op: add, path: /spec/volumeClaimTemplates/0/spec/storageClassName, value: YOUR-CLASS }
   - target: { kind: StatefulSet, name: nats }
     patch: |-
       - { op: replace, path: /spec/template/spec/topologySpreadConstraints/0/topologyKey, value: topology.kubernetes.io/zone }
@@ -99,6 +101,11 @@ patches:
                 podAffinityTerm:
                   topologyKey: topology.kubernetes.io/zone
                   labelSelector: { matchLabels: { app.kubernetes.io/name: nats } }
+  # With the component `archiver`, this patch prunes old blocks. The archiver's volume then holds their
+  # only copy, so back it up (docs/operations/backup.md).
+  # - target: { kind: ConfigMap, name: archive-settings }
+  #   patch: |-
+  #     - { op: add, path: /data/CAIRN_KEEP, value: 30d }
   # CAIRN_MEMBERS lists the voters of new channels. Update it whenever you change `replicas`.
   - target: { kind: CronJob, name: found-channels }
     patch: |-
