@@ -580,7 +580,7 @@ export class Channel {
   }
 
   get catchUpMsLeft(): number | null {
-    return this.#blockLogger.catchUpMsLeft;
+    return this.#blockLogger.catchUpMsLeft(this.#record.clock.monotonicMs());
   }
 
   get status(): RaftStatus {

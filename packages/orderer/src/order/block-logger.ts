@@ -27,9 +27,11 @@ export class BlockLogger {
     this.#raft = raft;
   }
 
-  /** The estimate in the latest line, or null if there is none or the catch-up has ended. */
-  get catchUpMsLeft(): number | null {
-    return this.#catchUp?.msLeft ?? null;
+  /** Returns the estimate in the latest line. A stalled catch-up logs nothing, so the estimate expires. */
+  catchUpMsLeft(nowMs: number): number | null {
+    const catchUp = this.#catchUp;
+    if (catchUp === null || catchUp.logged === null) return null;
+    return nowMs - catchUp.logged.atMs < 2 * PROGRESS_INTERVAL_MS ? catchUp.msLeft : null;
   }
 
   /** `commit` is the highest index that is known to be committed, even if it is not stored yet. */

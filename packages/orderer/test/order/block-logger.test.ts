@@ -34,3 +34,10 @@ test('a catch-up that needs more than an hour names seeding', () => {
 test("a catch-up continues while the leader's commit index is unknown", () => {
   expect(linesFor(900, (index) => (index === 1 ? 1_000 : index))).toHaveLength(1);
 });
+
+test('a stalled catch-up has no estimate', () => {
+  const logger = new BlockLogger({ info: () => {} }, { term: 1 });
+  logger.applied(1, 1 as Index, 2_001, 0);
+  logger.applied(1_001, 1_001 as Index, 2_001, 10_000);
+  expect([logger.catchUpMsLeft(15_000), logger.catchUpMsLeft(60_000)]).toEqual([10_000, null]);
+});
