@@ -3,7 +3,7 @@
  */
 
 import { formatNumber } from '@cairn/toolkit';
-import { formatDuration } from '@cairn/transport';
+import { formatEstimate } from '@cairn/transport';
 import { Presets, SingleBar } from 'cli-progress';
 import type { Terminal } from './terminal.ts';
 
@@ -17,8 +17,7 @@ const NOTE_EVERY_MS = 10_000;
 /** A rate measured over less time than this is too noisy to show. */
 const SHOW_RATE_AFTER_MS = 1_000;
 
-export const formatTimeLeft = (ms: number): string =>
-  ms < 120_000 ? `${Math.ceil(ms / 1_000)} s left` : `${formatDuration(ms)} left`;
+export const formatTimeLeft = (ms: number): string => `${formatEstimate(ms)} left`;
 
 /**
  * Returns a function that formats the average rate and the ETA, such as ", 9,000/s, 12 s left". The

@@ -1,5 +1,5 @@
 /** Estimates how long a member needs to catch up, for its log and for the commands that wait for it. */
-import { formatDuration } from '../protocol/median-clock.ts';
+import { formatEstimate } from '../protocol/median-clock.ts';
 
 /** Beyond this time, a backup is faster even with the steps that it requires. */
 const SEEDING_MS_MIN = 3_600_000;
@@ -26,6 +26,5 @@ export const seedingAdvice = (msLeft: number | null): string | null =>
 export function describeCatchUp(msLeft: number | null): string {
   if (msLeft === null) return '';
   const advice = seedingAdvice(msLeft);
-  const time = msLeft < 120_000 ? `${Math.ceil(msLeft / 1_000)} s` : formatDuration(msLeft);
-  return ` It needs about ${time} more.${advice === null ? '' : ` ${advice}`}`;
+  return ` It needs about ${formatEstimate(msLeft)} more.${advice === null ? '' : ` ${advice}`}`;
 }

@@ -23,3 +23,7 @@ export function formatDuration(ms: number): string {
   const [name, size] = units.find(([, length]) => seconds >= 2 * length)!;
   return `${Math.round(seconds / size)} ${name}`;
 }
+
+/** Like `formatDuration`, but rounds up to whole seconds. */
+export const formatEstimate = (ms: number): string =>
+  ms < 120_000 ? `${Math.ceil(ms / 1_000)} s` : formatDuration(ms);
