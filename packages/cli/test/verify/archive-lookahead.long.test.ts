@@ -1,5 +1,5 @@
 /** An audit on worker threads must find exactly what an audit on one thread finds. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Archiver, type AuditOptions, auditArchive, locateArchive } from '@cairn/archiver';
 import type { ChannelClient } from '@cairn/client';
@@ -11,7 +11,7 @@ import { firstVoters, ModelChannel, repliesOf } from '@cairn/test/support/model-
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { SignatureLookahead } from '../../src/verify/signature-lookahead.ts';
 
-const HEIGHT = 2 * TILE_WIDTH + 10;
+const HEIGHT = 3 * TILE_WIDTH + 10;
 const { signal } = new AbortController();
 const directory = temporaryFolder(afterAll);
 const model = new ModelChannel(firstVoters, 'mychannel');
@@ -39,39 +39,45 @@ beforeAll(async () => {
   await new Archiver({ ...options, isChecking: false, timeoutMs: 0 }).copy(true);
 });
 
-async function audit(lookahead?: AuditOptions['lookahead']) {
+/** Without a reader, the audit continues after a fault. */
+async function audit(hasReader: boolean, lookahead?: AuditOptions['lookahead']) {
   const read: number[] = [];
   const genesis = { bytes: model.genesis, channel: 'mychannel', channelId: model.channelId };
-  const { faults } = await auditArchive({
+  const { faults, verified } = await auditArchive({
     ...(await locateArchive(directory, genesis, signal)),
     genesis,
     state: undefined,
-    read: async ({ header }) => void read.push(header.number),
+    ...(hasReader && { read: async ({ header }) => void read.push(header.number) }),
     signal,
     ...(lookahead && { lookahead }),
   });
-  return { readCount: read.length, faults: faults.map(({ message }) => message) };
+  return {
+    readCount: hasReader ? read.length : verified,
+    faults: faults.map(({ message }) => message),
+  };
 }
 
-async function auditBothWays() {
+async function auditBothWays(hasReader = true) {
   const lookahead = new SignatureLookahead(0);
-  const result = await audit(lookahead).finally(() => lookahead.close());
-  expect(result).toEqual(await audit());
+  const result = await audit(hasReader, lookahead).finally(() => lookahead.close());
+  expect(result).toEqual(await audit(hasReader));
   return result;
 }
 
-/** Changes the file of a block for the rest of the test. `start` is the block's offset in it. */
-function change(number: number, edit: (file: Buffer, start: number) => Buffer): void {
+/** Changes or removes the file of a block for the rest of the test. `start` is the block's offset. */
+function change(number: number, edit: (file: Buffer, start: number) => Buffer | null): void {
   const index = Math.floor(number / TILE_WIDTH);
   const width = Math.min(TILE_WIDTH, HEIGHT - index * TILE_WIDTH);
   const path = join(directory, blockFilePath({ index, width }));
   const intact = readFileSync(path);
   onTestFinished(() => writeFileSync(path, intact));
-  writeFileSync(path, edit(Buffer.from(intact), intact.indexOf(model.blocks[number]!.bytes)));
+  const edited = edit(Buffer.from(intact), intact.indexOf(model.blocks[number]!.bytes));
+  if (edited === null) rmSync(path);
+  else writeFileSync(path, edited);
 }
 
 test('complete files share one stream, and pass the audit', async () => {
-  expect(streamStarts).toEqual([0, 2 * TILE_WIDTH]);
+  expect(streamStarts).toEqual([0, 3 * TILE_WIDTH]);
   expect(await auditBothWays()).toEqual({ readCount: HEIGHT, faults: [] });
 });
 
@@ -94,4 +100,40 @@ test.each(
 test.each(NUMBERS)('a file that ends within block %i is read up to that block', async (number) => {
   change(number, (file, start) => file.subarray(0, start + 10));
   expect(await auditBothWays()).toEqual({ readCount: number, faults: ['it is too short'] });
+});
+
+const DAMAGE: Record<string, Parameters<typeof change>[1]> = {
+  missing: () => null,
+  'too short': (file, start) => file.subarray(0, start),
+  'too long': (file) => Buffer.concat([file, Buffer.of(0)]),
+  'not signed': (file, start) => file.fill(0, start + HEADER_BYTES, start + HEADER_BYTES + 8),
+};
+
+test.each(Object.keys(DAMAGE).flatMap((fault) => [[fault, 300] as const, [fault, 600] as const]))(
+  'reading ahead attributes a fault (%s) to the file of block %i, and verifies the other files',
+  async (fault, number) => {
+    change(number, DAMAGE[fault]!);
+    expect(await auditBothWays(false)).toEqual({
+      readCount: HEIGHT - TILE_WIDTH,
+      faults: [expect.stringContaining(fault)],
+    });
+  },
+);
+
+test('complete files share one lookahead queue, and each block is read once', async () => {
+  const lookahead = new SignatureLookahead(0);
+  onTestFinished(() => lookahead.close());
+  const runLengths: number[] = [];
+  await audit(true, {
+    crypto: lookahead.crypto,
+    readAhead(batches, blockOf) {
+      const run = runLengths.push(0) - 1;
+      return lookahead.readAhead(batches, (item) => {
+        const block = blockOf(item);
+        if (block !== undefined) runLengths[run]! += 1;
+        return block;
+      });
+    },
+  });
+  expect(runLengths).toEqual([3 * TILE_WIDTH, 10]);
 });

@@ -42,6 +42,7 @@ import { nodeCrypto as crypto } from '@cairn/platform';
 import { removeTree, writeLargeFile } from '@cairn/platform/files';
 import { nullOnCairnError, until } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
+import { readBlocks } from './block-files.ts';
 import { BlockReader } from './block-reader.ts';
 import { ChainVerifier } from './chain-verifier.ts';
 import { checkHandover, parseHandover, votersBefore } from './handover.ts';
@@ -316,7 +317,7 @@ export class Archiver {
     // `existsSync` would report an I/O error as a missing file, which the caller then overwrites.
     if (statSync(this.#files.nameOf(path), { throwIfNoEntry: false }) === undefined) return false;
     this.#verifier ??= await this.#verifierBefore(file.index * TILE_WIDTH);
-    const result = await this.#verifier.verify(this.#files, file, hashes);
+    const result = await this.#verifier.verify(readBlocks(this.#files, file), file, hashes);
     if (result.kind === 'whole') return true;
     this.#verifier = null;
     if (result.kind !== 'other') return false;
@@ -521,7 +522,8 @@ export class Archiver {
     for (const width of selected) {
       const hashes = (await this.#hashesOf(checkpoint, index)).slice(0, width);
       const verifier = await this.#verifierBefore(index * TILE_WIDTH);
-      const { kind } = await verifier.verify(this.#files, { index, width }, hashes);
+      const file = { index, width };
+      const { kind } = await verifier.verify(readBlocks(this.#files, file), file, hashes);
       if (kind !== 'other') replaced.push(`${folder}/${width}`);
     }
     return { replaced, hasOthers: replaced.length < selected.length };

@@ -30,7 +30,8 @@ import {
 } from '@cairn/ledger';
 import { nodeCrypto as crypto } from '@cairn/platform';
 import { verificationFailed } from '@cairn/toolkit';
-import { ChainVerifier, type FileValidity, type Lookahead } from './chain-verifier.ts';
+import { BlockFileReader, type Lookahead } from './block-files.ts';
+import { ChainVerifier, type FileValidity } from './chain-verifier.ts';
 import { checkHandover, parseHandover } from './handover.ts';
 import {
   type ArchiveSource,
@@ -101,9 +102,13 @@ export async function auditArchive(options: AuditOptions): Promise<ArchiveAudit>
   const files = new FilesAudit(options, checkpoint);
   if (root?.checkpoint) await files.requireExtends(root.checkpoint, 'the trusted state');
   if (proved) await files.requireExtends(proved, 'the proof');
-  while (files.size < checkpoint.size && !files.isStopped) {
-    signal.throwIfAborted();
-    await files.next();
+  try {
+    while (files.size < checkpoint.size && !files.isStopped) {
+      signal.throwIfAborted();
+      await files.next();
+    }
+  } finally {
+    await files.close();
   }
   if (!files.isStopped) await files.end();
   const { channel, channelId } = genesis;
@@ -180,6 +185,7 @@ class FilesAudit {
   readonly #source: ArchiveSource;
   readonly #tree: TreeSource;
   readonly #checkpoint: Checkpoint;
+  readonly #reader: BlockFileReader;
   readonly #chain: ChainVerifier;
   /** Null once some block hashes cannot be found in any file. */
   #tiles: TileWriter | null = new TileWriter();
@@ -194,13 +200,18 @@ class FilesAudit {
   #isDamaged = false;
 
   constructor(options: AuditOptions, checkpoint: Checkpoint) {
-    const { source, genesis } = options;
+    const { source, genesis, lookahead } = options;
     this.#options = options;
     this.#source = source;
     this.#tree = new TreeSource(crypto, fetchFromArchive(source));
     this.#checkpoint = checkpoint;
     this.#requiredSize = options.complete ? checkpoint.size : 0;
-    this.#chain = new ChainVerifier(fromHex(genesis.channelId), null, options.lookahead);
+    this.#reader = new BlockFileReader(source, checkpoint.size, lookahead);
+    this.#chain = new ChainVerifier(fromHex(genesis.channelId), null, lookahead?.crypto);
+  }
+
+  close(): Promise<void> {
+    return this.#reader.close();
   }
 
   get isStopped(): boolean {
@@ -278,7 +289,8 @@ class FilesAudit {
     let result: FileValidity = { kind: 'missing' };
     let path = blockFilePath(file);
     for await (const version of this.#versionsOf(file)) {
-      result = await this.#chain.verify(this.#source, version, certified, onBlock, file.width);
+      const batches = this.#reader.read(version);
+      result = await this.#chain.verify(batches, version, certified, onBlock, file.width);
       if (result.kind === 'missing') continue;
       path = blockFilePath(version);
       break;

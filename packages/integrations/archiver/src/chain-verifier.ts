@@ -5,7 +5,6 @@
 import {
   type Block,
   type BlockFile,
-  blockFilePath,
   ChainAuditor,
   type ChainState,
   type Crypto,
@@ -16,7 +15,7 @@ import {
   toHex,
 } from '@cairn/ledger';
 import { fastestCrypto } from '@cairn/platform/sodium';
-import { type ArchiveSource, readBlockFile } from './source.ts';
+import type { BlockBatches } from './block-files.ts';
 
 export type FileValidity =
   | { readonly kind: 'whole'; readonly hashes: readonly Uint8Array[] }
@@ -30,30 +29,22 @@ const damagedAt = (number: number, fault: string): FileValidity => ({
   message: `block ${number}: ${fault}`,
 });
 
-type Batches = AsyncIterable<readonly Uint8Array[]>;
-
-/** Verifies the signatures of upcoming blocks in advance, and lets `crypto` use the results. */
-export interface Lookahead {
-  readonly crypto: Crypto;
-  readAhead(batches: Batches, blockOf: (bytes: Uint8Array) => Uint8Array): Batches;
-}
-
 /** Created on first use, and shared because verifiers are cached for each `Crypto`. */
-let inlineCrypto: Crypto | undefined;
+let sharedCrypto: Crypto | undefined;
 
-function withoutLookahead(): Lookahead {
-  inlineCrypto ??= fastestCrypto();
-  return { crypto: inlineCrypto, readAhead: (batches) => batches };
+function defaultCrypto(): Crypto {
+  sharedCrypto ??= fastestCrypto();
+  return sharedCrypto;
 }
 
 export class ChainVerifier {
   readonly #channelId: Uint8Array;
   readonly #chain: ChainAuditor;
-  readonly #lookahead: Lookahead;
+  readonly #crypto: Crypto;
 
   /** `state` is the chain state after the previous block, or null before block 0. */
-  constructor(channelId: Uint8Array, state: ChainState | null, lookahead = withoutLookahead()) {
-    this.#lookahead = lookahead;
+  constructor(channelId: Uint8Array, state: ChainState | null, crypto = defaultCrypto()) {
+    this.#crypto = crypto;
     this.#chain = new ChainAuditor(state);
     this.#channelId = channelId;
   }
@@ -64,18 +55,14 @@ export class ChainVerifier {
    * blocks are read.
    */
   async verify(
-    source: ArchiveSource,
+    batches: BlockBatches,
     file: BlockFile,
     certified: readonly Uint8Array[] | null,
     onBlock?: (block: Block, state: ChainState | null) => Promise<void>,
     count = file.width,
   ): Promise<FileValidity> {
-    const pieces = await source.open(blockFilePath(file));
-    if (pieces === null) return { kind: 'missing' };
     const hashes: Uint8Array[] = [];
-    const lookahead = this.#lookahead;
-    const { crypto } = lookahead;
-    const batches = lookahead.readAhead(readBlockFile(pieces, file.width), (bytes) => bytes);
+    const crypto = this.#crypto;
     try {
       for await (const batch of batches) {
         for (const bytes of batch) {
@@ -99,7 +86,7 @@ export class ChainVerifier {
       if (!(error instanceof LedgerError)) throw error;
       return { kind: 'damaged', message: error.message };
     }
-    return { kind: 'whole', hashes };
+    return hashes.length === 0 ? { kind: 'missing' } : { kind: 'whole', hashes };
   }
 
   /** Skips an unusable file, given the number and hash of its last block. */
