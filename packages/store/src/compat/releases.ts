@@ -33,6 +33,7 @@ export const RELEASES = [
   '0.11',
   '0.12',
   '0.13',
+  '0.14',
 ] as const;
 
 type Release = (typeof RELEASES)[number];
