@@ -18,6 +18,7 @@ import { backoffMs } from '../retry/backoff.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import { noteSuppliedId } from '../routing/known-id.ts';
 import { findLast } from '../search.ts';
+import type { Verification } from '../verify/channel-verifier.ts';
 import { hasCode, isAlarm } from '../verify/fork-error.ts';
 import { nullIfMissing } from '../verify/tree-source.ts';
 import type { LiveStream } from './live-stream.ts';
@@ -90,7 +91,10 @@ export class ChannelStreams {
       const start = await this.readForStart(range, () => this.#resolveStart(range, known, began));
       const readPosition = () => stall.wait(this.#resolvePosition(range, start, known, each));
       const check = createCheck(await this.readForStart(range, readPosition));
-      const checkInTime: Check<T> = (...block) => stall.wait(check(...block));
+      const checkInTime: Check<T> = (...block) => {
+        const checked = check(...block);
+        return checked instanceof Promise ? stall.wait(checked) : checked;
+      };
       const read = (first: number, last: number | null) =>
         streamBlocks(live, { ...range, from: first, to: last }, checkInTime);
       if (to !== 'newest') return yield* read(start, to);
@@ -222,24 +226,30 @@ export class ChannelStreams {
       this.#requireNotLost({ number, hash: toHex(hash) }),
     );
     let { generation } = verifier;
-    return async (bytes, number, isShared) => {
+    const nullIfRecovered = async (error: unknown): Promise<null> => {
+      if (!hasCode(error, 'VERIFICATION_FAILED')) throw error;
+      const deadline = Deadline.perStep(this.ports, {}, 'stream');
+      if (!(await this.reader.hasRecoveredSince(generation, deadline))) throw error;
+      generation = verifier.generation;
+      return null;
+    };
+    return (bytes, number, isShared) => {
       const block = this.#sharedBlocks.get(bytes) ?? verifier.signatures.read(bytes, number);
       if (isShared) this.#sharedBlocks.set(bytes, block);
       if (after?.number === number - 1 && toHex(block.header.previousHash) !== after.hash) {
-        await this.#requireNotLost(after);
-        const { channel } = this.#pin;
-        const message = `Block ${number} of ${channel} does not follow the block with the hash ${after.hash}. Compare the members with \`cairn verify\`.`;
-        throw cairnError('VERIFICATION_FAILED', { channel, message });
+        return this.#requireNotLost(after).then(() => {
+          const { channel } = this.#pin;
+          const message = `Block ${number} of ${channel} does not follow the block with the hash ${after.hash}. Compare the members with \`cairn verify\`.`;
+          throw cairnError('VERIFICATION_FAILED', { channel, message });
+        });
       }
+      const expose = (verification: Verification) =>
+        this.reader.toVerifiedBlock(isShared ? copyOf(block) : block, verification);
       try {
-        const verification = await verify(block, isShared);
-        return this.reader.toVerifiedBlock(isShared ? copyOf(block) : block, verification);
+        const found = verify(block, isShared);
+        return found instanceof Promise ? found.then(expose).catch(nullIfRecovered) : expose(found);
       } catch (error) {
-        if (!hasCode(error, 'VERIFICATION_FAILED')) throw error;
-        const deadline = Deadline.perStep(this.ports, {}, 'stream');
-        if (!(await this.reader.hasRecoveredSince(generation, deadline))) throw error;
-        generation = verifier.generation;
-        return null;
+        return nullIfRecovered(error);
       }
     };
   }

@@ -41,9 +41,13 @@ interface StreamOptions extends StreamRange {
 /**
  * Verifies a block. Returns null if it is not the expected block, which restarts the stream. After
  * a retryable error, it is called again for the same block. If `isShared`, other consumers read the
- * same bytes, so the result must not expose them.
+ * same bytes, so the result must not expose them. Returns a promise only if it needs a request.
  */
-export type Check<T> = (bytes: Uint8Array, number: number, isShared: boolean) => Promise<T | null>;
+export type Check<T> = (
+  bytes: Uint8Array,
+  number: number,
+  isShared: boolean,
+) => T | null | Promise<T | null>;
 
 /** The bus has no event for a failed reconnection, so a waiting stream polls for the reason. */
 const LOGIN_CHECK_INTERVAL_MS = 1_000;

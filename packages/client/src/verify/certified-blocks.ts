@@ -295,9 +295,9 @@ export class CertifiedBlocks {
   planCheck(number: number): PlannedCheck {
     const anchor = this.#anchor;
     if (anchor === undefined || !this.height.covers(number)) return {};
-    if (this.#prefersTile(anchor, number)) return { range: this.#prefetchRange(number) };
+    if (this.#prefersTile(anchor, number)) return { range: this.prefetchRange(number) };
     // Keep asking for paths, in order to notice when they become available.
-    return this.#expectsPaths ? { anchor } : { anchor, range: this.#prefetchRange(number) };
+    return this.#expectsPaths ? { anchor } : { anchor, range: this.prefetchRange(number) };
   }
 
   /**
@@ -312,7 +312,7 @@ export class CertifiedBlocks {
     if (anchor === undefined) return range;
     const proved = this.#rangeFromPath(anchor, block, path);
     this.#expectsPaths = proved !== undefined;
-    return proved ?? range ?? this.#prefetchRange(block.header.number);
+    return proved ?? range ?? this.prefetchRange(block.header.number);
   }
 
   /** Returns the anchor for a request whose blocks are unknown, unless tiles will probably do. */
@@ -358,7 +358,7 @@ export class CertifiedBlocks {
     return Promise.resolve({ first: index, leaves: leaf });
   }
 
-  #prefetchRange(number: number): Promise<CertifiedRange | null> {
+  prefetchRange(number: number): Promise<CertifiedRange | null> {
     const range = this.#fetchRange(number, this.#fetchSharedTile);
     // If the block itself cannot be fetched, nobody awaits the range.
     range.catch(() => {});

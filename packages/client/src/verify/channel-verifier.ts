@@ -186,24 +186,13 @@ export class ChannelVerifier {
    */
   createStreamVerifier(
     onUnlinked: (before: ChainState) => Promise<void>,
-  ): (block: Block, isShared: boolean) => Promise<Verification> {
+  ): (block: Block, isShared: boolean) => Verification | Promise<Verification> {
     const { signatures } = this;
     const tree = new CertifiedStream(this.#options.crypto, this.certified);
     let state: ChainState | null = null;
-    return async (block, isShared) => {
-      if (!this.#options.verify) {
-        signatures.checkRoot(block);
-        return { after: null, certified: false };
-      }
+    const verifyWithRequests = async (block: Block, isShared: boolean) => {
       const before = state;
-      if (before !== null && !equalBytes(before.hash, block.header.previousHash)) {
-        await onUnlinked(before);
-      }
-      if (before !== null && block.header.kind === 'data' && tree.isInCurrentRange(block)) {
-        state = this.#advance(before, block, true, isShared);
-        const checkSignature = () => signatures.checkSignature(before, block);
-        return { after: state, certified: true, checkSignature };
-      }
+      if (before !== null && !isLinked(before, block)) await onUnlinked(before);
       const after =
         before === null
           ? await signatures.verify(block)
@@ -212,6 +201,18 @@ export class ChannelVerifier {
       // Advance only now, because the block is verified again if a request for a tile has failed.
       state = after;
       return { after, certified };
+    };
+    return (block, isShared) => {
+      if (!this.#options.verify) {
+        signatures.checkRoot(block);
+        return { after: null, certified: false };
+      }
+      const before = state;
+      const isNext = before !== null && block.header.kind === 'data' && isLinked(before, block);
+      if (!isNext || !tree.isInCurrentRange(block)) return verifyWithRequests(block, isShared);
+      state = this.#advance(before, block, true, isShared);
+      const checkSignature = () => signatures.checkSignature(before, block);
+      return { after: state, certified: true, checkSignature };
     };
   }
 
@@ -285,6 +286,9 @@ function checkConcurrently(
   return checks;
 }
 
+const isLinked = (before: ChainState, { header }: Block): boolean =>
+  equalBytes(before.hash, header.previousHash);
+
 /** The hash determines everything but the configuration, which a stream's first block only claims. */
 const isSameState = (one: ChainState, other: ChainState): boolean =>
   one === other ||
@@ -333,6 +337,9 @@ class CertifiedStream {
       return false;
     }
     if (!this.isInCurrentRange(block)) {
+      // A stream that has left its first tile will probably need the next one too.
+      if (this.#range !== null && number + TILE_WIDTH < height)
+        void this.#blocks.prefetchRange(number + TILE_WIDTH);
       this.#range = await this.#blocks.requireStreamedHash(number, block.hash);
     }
     // This certified block is hash-linked to all earlier blocks, so the pending blocks need no
