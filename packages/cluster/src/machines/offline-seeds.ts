@@ -6,7 +6,13 @@ import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { decodeSeed, LedgerError, votersOf } from '@cairn/ledger';
 import { seedIn } from '@cairn/platform';
-import { clusterMismatch, readTextOrFail, usageError, writeSecret } from '@cairn/toolkit';
+import {
+  clusterMismatch,
+  formatList,
+  readTextOrFail,
+  usageError,
+  writeSecret,
+} from '@cairn/toolkit';
 import { readAllChannelStates } from '../channels/inventory.ts';
 import { isForeignOutage, isRemovedLedger } from '../channels/roles.ts';
 import { requireConfirmed } from '../channels/state.ts';
@@ -17,6 +23,8 @@ import { sortedByName } from '../directory/user-lists.ts';
 import type { DeployContext } from './quorum.ts';
 import { seedPathOf } from './signing-seed.ts';
 import { labelOf, quote, runScript } from './ssh.ts';
+
+const CHANNELS_NAMED_MAX = 5;
 
 /** The directory is never created, because its absence usually means that a drive is not mounted. */
 export function requireOfflineDirectory(directory: string, clusterDir: ClusterDirectory): void {
@@ -43,25 +51,53 @@ export async function storeOfflineSeeds(directory: string, context: DeployContex
   const { clusterDir, observer, asAdministrator } = context;
   const stored = new Set(readOfflineSeeds(directory).keys());
   const states = await asAdministrator((connection) => readAllChannelStates(connection));
+  const channels = states
+    .filter((state) => !isRemovedLedger(state, clusterDir) && !isForeignOutage(state, clusterDir))
+    .map((state) => ({ channel: state.channel, voters: votersOf(requireConfirmed(state).config) }));
   const paths: string[] = [];
-  for (const state of states) {
-    if (isRemovedLedger(state, clusterDir) || isForeignOutage(state, clusterDir)) continue;
-    // Always choosing the same orderer keeps the seeds of several rotations from forming a majority.
-    const voters = sortedByName(votersOf(requireConfirmed(state).config));
-    const voter = voters.find(({ name }) => findMachine(clusterDir, name) !== undefined);
-    if (voter === undefined || voters.some(({ key }) => stored.has(key))) continue;
+  for (const { channel, voters } of channels) {
+    if (voters.some(({ key }) => stored.has(key))) continue;
+    const own = voters.filter(({ name }) => findMachine(clusterDir, name) !== undefined);
+    const voter = chooseVoter(own, channels);
+    if (voter === undefined) continue;
     const { name, key } = voter;
     const machine = findMachine(clusterDir, name)!;
     const reported = await runScript(machine, `report seed <${quote(seedPathOf(name))}`, observer);
     const seed = seedIn(reported('seed'));
     if (seed === null || publicKeyOfSeed(seed) !== key)
-      throw clusterMismatch(
-        `${labelOf(machine)} does not have the key that ${state.channel} lists.`,
-      );
+      throw clusterMismatch(`${labelOf(machine)} does not have the key that ${channel} lists.`);
     const path = join(directory, `${name}.${key.slice(0, 12)}.signing.nk`);
     writeSecret(path, `${seed}\n`);
     stored.add(key);
     paths.push(path);
   }
+  const exposed = channels.filter(({ voters }) => {
+    const count = voters.filter(({ key }) => stored.has(key)).length;
+    return count > 1 && count > voters.length / 2;
+  });
+  if (exposed.length > 0) {
+    const names = formatList(
+      exposed.map(({ channel }) => channel),
+      CHANNELS_NAMED_MAX,
+    );
+    observer.onWarning(
+      `${directory} has the seeds of a majority of the voters of ${names}, which can forge that ledger. Keep them in separate places.`,
+    );
+  }
   return paths;
+}
+
+type Voter = { readonly name: string };
+
+/**
+ * Prefers the orderer that votes in the most channels, so that few seeds are needed. A stable choice
+ * also keeps the seeds of several rotations from forming a majority.
+ */
+export function chooseVoter<T extends Voter>(
+  candidates: readonly T[],
+  channels: readonly { readonly voters: readonly Voter[] }[],
+): T | undefined {
+  const countOf = ({ name }: Voter) =>
+    channels.filter(({ voters }) => voters.some((voter) => voter.name === name)).length;
+  return sortedByName(candidates).toSorted((one, other) => countOf(other) - countOf(one))[0];
 }
