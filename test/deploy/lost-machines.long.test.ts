@@ -123,6 +123,21 @@ systemctl start cairn@${name}`,
     expect(await seeds()).toEqual(before);
   });
 
+  test('a copy of a running orderer is not started', async () => {
+    await deployment.run('ledger2', 'tar -C / -cf /mnt/keys.tar etc/cairn/keys');
+    await deployment.run('ledger7', 'tar -C / -xf /mnt/keys.tar');
+    const { output } = await deployment.attempt('cairn orderer replace orderer2 --machine ledger7');
+    await deployment.run('ledger7', 'rm -r /etc/cairn /mnt/keys.tar');
+    expect(output).toContain('orderer2 is still running');
+  });
+
+  test('a machine is not abandoned while its NATS server runs', async () => {
+    await administer('cairn orderer stop orderer2');
+    const { output } = await deployment.attempt('cairn orderer replace orderer2 --machine ledger7');
+    await administer('cairn orderer start orderer2');
+    expect(output).toContain('ledger2 still runs a NATS server');
+  });
+
   test('an added learner returns as a learner, from a backup and without a NATS server', async () => {
     await administer(`cairn orderer backup orderer1 --download seed
       cairn orderer add orderer4 --machine ledger4 --channels tenant --learner --backup seed/*`);
@@ -150,6 +165,17 @@ systemctl start cairn@${name}`,
     await expectFullStrength();
     await deployment.run('ledger1', '! grep ledger2 /etc/cairn/cairn.env');
     await expectReceiptsToHold(deployment, receipts);
+  });
+
+  test('a deployment fails while the NATS server of the replaced machine is back', async () => {
+    await deployment.machines.start('ledger2');
+    await deployment.run(
+      'ledger1',
+      'until curl -s 127.0.0.1:8222/varz | grep -q ledger2:4222; do sleep 1; done',
+    );
+    const { exitCode, output } = await deployment.attempt('cairn deploy');
+    await deployment.machines.stop('ledger2');
+    expect([exitCode, output]).toEqual([4, expect.stringContaining('ledger2 runs a NATS server')]);
   });
 
   test('all machines are rebuilt from a backup that predates a key rotation', async () => {
@@ -197,5 +223,17 @@ systemctl start cairn@${name}`,
   test('the rebuilt cluster creates channels with its new keys', async () => {
     await administer("echo 'channel: later' > cluster/channels/later.yaml; cairn deploy");
     await deployment.untilAtFullStrength(3, 3, 3);
+  });
+
+  test('a machine that runs only NATS is replaced', async () => {
+    await lose('ledger4');
+    await administer(`cairn orderer add orderer5 --machine ledger4
+      cairn member replace orderer3 orderer5 --all; cairn orderer remove orderer3; cairn deploy`);
+    await deployment.machines.stop('ledger3');
+    const advice = 'cairn orderer replace orderer3 --machine';
+    expect((await deployment.attempt('cairn deploy')).output).toContain(advice);
+    await lose('ledger2');
+    expect(await administer(`${advice} ledger2`)).toContain('ledger2 runs the NATS server');
+    expectCleanDoctor(await administer('cairn deploy'));
   });
 });

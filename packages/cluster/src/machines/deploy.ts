@@ -5,12 +5,14 @@ import { parseJson } from '@cairn/transport';
 import { planChannels } from '../channels/create.ts';
 import { readAllChannelStates } from '../channels/inventory.ts';
 import { hasChannelFiles } from '../directory/channel-file.ts';
-import { requireClusterFile } from '../directory/cluster-file.ts';
+import { requireClusterFile, writeClusterFile } from '../directory/cluster-file.ts';
 import { knownChannels } from '../directory/genesis.ts';
+import { withFileLock } from '../directory/lock.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { createPlannedChannels, describeCreation } from '../lifecycle/create-channels.ts';
 import { currentDefinitions } from '../lifecycle/init.ts';
+import { findUnlistedServers } from './former-hosts.ts';
 import { configPathOf, type MachineTarget } from './layout.ts';
 import { requireOfflineDirectory, storeOfflineSeeds } from './offline-seeds.ts';
 import { REMOTE_CLI } from './package.ts';
@@ -54,6 +56,7 @@ export async function deploy(
     const channels = defined.filter((channel) => !known.includes(channel));
     return { ...report, channels, failure: rollout.failure };
   }
+  await withFileLock(clusterDir, () => forgetUncreatedChannels(clusterDir, defined));
   await rollout.prepare();
   await rollout.start();
   await rollout.restart();
@@ -66,7 +69,17 @@ export async function deploy(
   for (const { target } of started.filter((it) => it.target.hasOrderer))
     await waitForVotes(target, context);
   const offlineSeeds = offlineDir === undefined ? [] : await storeOfflineSeeds(offlineDir, context);
-  return { machines, channels, offlineSeeds, failure: null };
+  const failure = await findUnlistedServers(rollout.plans, clusterDir);
+  return { machines, channels, offlineSeeds, failure };
+}
+
+/** Other commands would wait for a channel whose definition was deleted before its creation. */
+function forgetUncreatedChannels(clusterDir: ClusterDirectory, defined: readonly string[]): void {
+  const cluster = requireClusterFile(clusterDir);
+  const existing = new Set([...knownChannels(clusterDir), ...defined]);
+  const channels = cluster.channels.filter((channel) => existing.has(channel));
+  if (channels.length < cluster.channels.length)
+    writeClusterFile(clusterDir, { ...cluster, channels });
 }
 
 /** Organizations create their channels together, with `cairn channel join`. */

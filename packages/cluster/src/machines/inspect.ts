@@ -1,5 +1,6 @@
 /** Collects the state of a machine in one connection, without changing anything. */
 import { isIP } from 'node:net';
+import { posix } from 'node:path';
 import { parseJson } from '@cairn/transport';
 import { z } from 'zod';
 import { CERTIFICATE_PATH, TLS_KEY_PATH, type TlsFiles } from './certificates.ts';
@@ -55,6 +56,8 @@ export interface Facts {
   readonly units: Readonly<Record<Service, UnitState>>;
   /** True if a NATS server runs without Cairn's configuration, as Debian's package starts one. */
   readonly hasOtherNats: boolean;
+  /** The hosts of the NATS servers that this machine's server offers to its clients. */
+  readonly advertisedHosts: readonly string[];
   /** The restarts and reloads that an interrupted run still owes. */
   readonly pending: readonly Effect[];
   readonly files: ReadonlyMap<string, RemoteFile>;
@@ -68,6 +71,17 @@ export interface Inspection {
 }
 
 export const markerOf = (effect: Effect): string => `${RUN_DIRECTORY}/pending-${effect}`;
+
+export const NATS_MONITOR_URL = 'http://127.0.0.1:8222';
+
+/** Unlike `fetch`, this program never uses a proxy. */
+const HTTP_GET = `require('node:http').get(process.argv[1], { timeout: 5000 }, (response) => {
+  console.log(response.statusCode);
+  response.pipe(process.stdout);
+}).on('timeout', () => process.exit()).on('error', () => {})`;
+
+/** Returns a command that prints the status code on one line, and then the body. */
+export const httpGetCommand = (url: string): string => `node -e ${quote(HTTP_GET)} ${quote(url)}`;
 
 const EFFECTS: readonly Effect[] = ['nats', 'orderer', 'reload'];
 
@@ -94,6 +108,8 @@ function scriptOf(
     const text = isSettings ? `; report text-${at} <${file}` : '';
     return `[ ! -f ${file} ] || { { sha256sum <${file}; stat -L -c '%a %G' ${file}; } | report file-${at}${text}; }`;
   });
+  if (target.runsNats)
+    unitLines.push(`${httpGetCommand(`${NATS_MONITOR_URL}/varz`)} | report nats-variables`);
   return `exec 2>/dev/null
 uname -n | report hostname
 { uname -n; cat /etc/machine-id /proc/sys/kernel/random/boot_id; } | report instance
@@ -123,6 +139,22 @@ const parseUnit = (text: string): UnitState => ({
   isEnabled: /^UnitFileState=enabled$/m.test(text),
 });
 
+/** Ignores a directory that was moved aside, such as `orderer1.old`, and the orderer's own. */
+export function parseResidents(listing: string, dataPath: string): string[] {
+  const names = listing
+    .split('\n')
+    .filter((path) => path !== posix.join(dataPath, 'data.mdb'))
+    .flatMap((path) => /\/([\w-]+)(?:\.signing\.nk|\/data\.mdb)$/.exec(path)?.[1] ?? []);
+  return [...new Set(names)];
+}
+
+const natsVariablesSchema = z.object({ connect_urls: z.array(z.string()) });
+
+function parseAdvertisedHosts(response: string): string[] {
+  const variables = natsVariablesSchema.safeParse(parseJson(response.replace(/^.*\n/, ''))).data;
+  return (variables?.connect_urls ?? []).flatMap((url) => /^([\w.-]+):\d+$/.exec(url)?.[1] ?? []);
+}
+
 const versionSchema = z.object({ version: z.string().regex(/^[\w.+-]{1,80}$/) });
 
 export async function inspectMachine(
@@ -139,7 +171,6 @@ export async function inspectMachine(
       ? []
       : [[path, { digest, mode, group, text: reported(`text-${at}`) }]];
   });
-  const residents = reported('residents').match(/[\w-]+(?=\.signing\.nk$|\/data\.mdb$)/gm) ?? [];
   const systemd = /^systemd (\d+)/.exec(reported('systemd'))?.[1];
   const nats = parseUnit(reported('nats'));
   const hasOtherNats = nats.isRunning && !present.includes('nats-configuration');
@@ -151,7 +182,7 @@ export async function inspectMachine(
     nodeVersion: /^v(\d+\.\d+\.\d+)/.exec(reported('node'))?.[1] ?? null,
     systemdVersion: systemd === undefined ? null : Number(systemd),
     unresolvedHosts: wordsIn(reported('unresolved')),
-    residents: [...new Set(residents)],
+    residents: parseResidents(reported('residents'), inspection.dataPath),
     hasSeed: present.includes('seed'),
     signingKey: parseReportedKey(reported('signing-key')),
     hasData: present.includes('data'),
@@ -165,6 +196,7 @@ export async function inspectMachine(
       orderer: parseUnit(reported('orderer')),
     },
     hasOtherNats,
+    advertisedHosts: parseAdvertisedHosts(reported('nats-variables')),
     pending: EFFECTS.filter((effect) => present.includes(effect)),
     files: new Map(entries),
   };

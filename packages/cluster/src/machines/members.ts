@@ -13,7 +13,6 @@
  */
 import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { discoverOrderers } from '@cairn/client/administration';
 import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
 import { makeDirectory, movePath, removeFile } from '@cairn/platform/files';
 import { rejected, retryOnCode, usageError } from '@cairn/toolkit';
@@ -42,6 +41,7 @@ import { prefixInEffect } from '../directory/prefix.ts';
 import { sortedByName, writeNatsConfiguration } from '../directory/user-lists.ts';
 import { addOrderer, requireOrdererName } from '../lifecycle/orderers.ts';
 import { readRotation, rejectRotationInOrganization } from '../lifecycle/rotate-key.ts';
+import { requireFormerHostsDown } from './former-hosts.ts';
 import type { DeployContext } from './quorum.ts';
 import { requireBackup, restoreOnMachine } from './restore.ts';
 import { Rollout, targetsOf } from './rollout.ts';
@@ -62,7 +62,8 @@ interface MachineRequest extends SignerInput {
 export interface OrdererReport {
   readonly name: string;
   readonly host: string;
-  readonly key: string;
+  /** Null if the orderer is retired, and its machine runs only NATS. */
+  readonly key: string | null;
   readonly channels: readonly Membership[];
 }
 
@@ -109,7 +110,8 @@ export async function addMachine(name: string, request: AddRequest, context: Dep
   const channels = await administer(context, (session) => findChannels(request.channels, session));
   const machine = { runsNats: false, ...findMachine(clusterDir, name), name, ...address };
   // A mistyped or unsuitable host must leave no trace in the cluster directory.
-  (await Rollout.plan({ candidate: machine, overwrite }, context)).require(name);
+  const plan = (await Rollout.plan({ candidate: machine, overwrite }, context)).require(name);
+  if (present !== undefined) await requireFormerHostsDown([plan], context);
   await withFileLock(clusterDir, () => record(clusterDir, machine));
   await addOrderer(clusterDir, { name, hasRemoteSeed: organizationOf(clusterDir) === null });
   const returnsTo = channels.map((channel) => ({ channel, role }));
@@ -146,7 +148,8 @@ export async function replaceMachines(
   const { clusterDir } = context;
   const { address, backup, overwrite } = request;
   rejectRotationInOrganization(clusterDir, names[0]);
-  for (const name of names) requireOrderer(clusterDir, name);
+  const natsOnly = targetsOf(clusterDir).flatMap((it) => (it.hasOrderer ? [] : it.name));
+  for (const name of names) if (!natsOnly.includes(name)) requireOrderer(clusterDir, name);
   if (address !== undefined && names.length > 1)
     throw usageError(
       '--machine applies to one orderer. Replace the others with separate commands.',
@@ -155,7 +158,11 @@ export async function replaceMachines(
   if (backup !== undefined) requireBackup(backup);
   const machines = names.map((name) => ({ ...requireMachine(clusterDir, name), ...address }));
   const rollout = await Rollout.plan({ candidate: address && machines[0], overwrite }, context);
-  const empty = machines.filter(({ name }) => !rollout.require(name).facts.hasSeed);
+  const plans = names.map((name) => rollout.require(name));
+  await requireFormerHostsDown(plans, context);
+  const empty = machines.filter(
+    (_, at) => plans[at]!.target.hasOrderer && !plans[at]!.facts.hasSeed,
+  );
   if (empty.length > 0) await administer(context, (session) => retire(empty, request, session));
   const intact = machines.filter((it) => !empty.includes(it) && it.returnsTo === undefined);
   // The operator has moved the orderer's files to the new host.
@@ -175,13 +182,6 @@ function record(clusterDir: ClusterDirectory, machine: Machine): void {
 async function retire(machines: readonly Machine[], input: SignerInput, session: Administration) {
   const { clusterDir, observer } = session;
   const names = machines.map(({ name }) => name);
-  const running = await discoverOrderers(session, names);
-  const alive = names.find((name) => running.includes(name));
-  if (alive !== undefined) {
-    throw rejected(
-      `${alive} is still running on another machine, so nothing was changed. Shut that machine down first, or check the host.`,
-    );
-  }
   const states = await readAllChannelStates(session);
   const [stopped] = names.flatMap((it) => channelsOfOrderer(it, states, clusterDir).unconfirmed);
   if (stopped !== undefined) {
@@ -257,12 +257,13 @@ async function setUpAndJoin(
     throw rejected(`${labelOf(lost)} has lost its key. Run "cairn orderer replace ${lost.name}".`);
   await rollout.prepare();
   for (const machine of machines) {
-    if (backup !== undefined && !rollout.require(machine.name).facts.hasData)
+    const { target, facts } = rollout.require(machine.name);
+    if (backup !== undefined && target.hasOrderer && !facts.hasData)
       await restoreOnMachine(machine, { backup, force: false }, context);
   }
   await rollout.start();
   const orderers = machines.map(({ name, host, returnsTo = [] }): OrdererReport => {
-    rollout.require(name);
+    if (!rollout.require(name).target.hasOrderer) return { name, host, key: null, channels: [] };
     const channels = returnsTo.filter(({ channel }) => !isRemovedHere(clusterDir, channel));
     return { name, host, key: signingKeyOf(clusterDir, name)!, channels };
   });
@@ -293,7 +294,7 @@ async function joinChannel(
   const added = orderers.flatMap(({ name, key, channels }) =>
     channels
       .filter((each) => each.channel === channel)
-      .map(({ role }): Member => ({ name: parseOrdererName(name), key, role })),
+      .map(({ role }): Member => ({ name: parseOrdererName(name), key: key!, role })),
   );
   const names: string[] = added.map(({ name }) => name);
   const next = (members: readonly Member[]) =>

@@ -85,7 +85,7 @@ function planSeed(target: MachineTarget, facts: Facts, { seed, signingKey }: Des
   }
   if (seed !== null) return { ...result, seed };
   if (facts.hasData) {
-    const problem = `${label} has data, but ${path} is missing. Restore that seed. If it is lost, move the data directory aside, and run "cairn orderer replace ${target.name}".`;
+    const problem = `${label} has data, but ${path} is missing. Restore that seed. If it is lost, rename the data directory to ${target.name}.old, and run "cairn orderer replace ${target.name}".`;
     return { ...result, problems: [problem] };
   }
   return signingKey === null

@@ -211,6 +211,12 @@ export class Rollout {
       ...failures.map(({ message }) => message),
       ...lost.map((target) => `${labelOf(target)} has lost its key and its data.`),
     ];
+    // The name of a retired orderer is otherwise no longer accepted, so this is hard to guess.
+    for (const { name, host } of targetsOf(this.#context.clusterDir).filter(this.#isNatsOnlyLoss)) {
+      lines.push(
+        `${host} runs only NATS. If it is lost, run "cairn orderer replace ${name} --machine HOST".`,
+      );
+    }
     if (lost.length > 0) {
       const replace = `cairn orderer replace ${lost.map(({ name }) => name).join(',')}`;
       lines.push(
@@ -220,6 +226,9 @@ export class Rollout {
     const message = `The deployment is incomplete, because of ${names.join(', ')}.`;
     return new CommandError('INCOMPLETE', exitCodes.unavailable, message, lines);
   }
+
+  readonly #isNatsOnlyLoss = ({ name, hasOrderer }: MachineTarget): boolean =>
+    !hasOrderer && !this.plans.some(({ target }) => target.name === name);
 
   async #restartOne(plan: MachinePlan, service: Service): Promise<void> {
     const { target } = plan;

@@ -6,7 +6,7 @@ import type { ClusterDirectory } from '../directory/paths.ts';
 import { firstProblem, parseReadiness, type Readiness } from '../lifecycle/readiness.ts';
 import type { Observer } from '../observer.ts';
 import { variablesOf } from './environment.ts';
-import { markerOf } from './inspect.ts';
+import { httpGetCommand, markerOf, NATS_MONITOR_URL } from './inspect.ts';
 import { type Service, unitOf } from './layout.ts';
 import { type Host, labelOf, lastLinesOf, quote, runScript } from './ssh.ts';
 
@@ -57,14 +57,8 @@ export function hasReached(goal: Goal, readiness: Readiness): boolean {
   return goal === 'started' && !codesIn(readiness).some((code) => NOT_STARTED.includes(`${code}`));
 }
 
-/** Unlike `fetch`, this program never uses a proxy. */
-const HTTP_GET = `require('node:http').get(process.argv[1], { timeout: 5000 }, (response) => {
-  console.log(response.statusCode);
-  response.pipe(process.stdout);
-}).on('timeout', () => process.exit()).on('error', () => {})`;
-
 function probeUrlOf(clusterDir: ClusterDirectory, name: string, service: Service): string {
-  if (service === 'nats') return 'http://127.0.0.1:8222/healthz';
+  if (service === 'nats') return `${NATS_MONITOR_URL}/healthz`;
   const { CAIRN_OPERATIONS_HOST: host = '', CAIRN_OPERATIONS_PORT: port } = variablesOf(
     clusterDir,
     name,
@@ -86,7 +80,7 @@ export async function waitForService(
 ): Promise<void> {
   const { signal, waitLimitMs = Number.POSITIVE_INFINITY } = observer;
   const unit = unitOf(machine, service);
-  const script = `node -e ${quote(HTTP_GET)} ${quote(probeUrlOf(clusterDir, machine.name, service))} | report probe
+  const script = `${httpGetCommand(probeUrlOf(clusterDir, machine.name, service))} | report probe
 systemctl is-active --quiet ${quote(unit)} || { echo Its log ends with:; ${logOf(quote(unit))}; } | report failure
 `;
   const startMs = performance.now();

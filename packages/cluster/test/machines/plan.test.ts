@@ -79,6 +79,7 @@ const deployed: Facts = {
   isPackageSelected: false,
   units: { nats: running, orderer: running },
   hasOtherNats: false,
+  advertisedHosts: [],
   pending: [],
   files: filesWith(stamp(ENVIRONMENT)),
 };

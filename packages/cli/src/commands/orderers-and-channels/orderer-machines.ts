@@ -59,11 +59,12 @@ export async function replaceOnMachines(list: string, input: Input, session: Com
     replaceMachines(names, { ...input, address }, context),
   );
   const { orderers, intact } = report;
-  const text = orderers.flatMap((orderer) =>
-    intact.includes(orderer.name)
-      ? `${tick} ${orderer.name} runs on ${orderer.host}, which has its key, so nothing was replaced.`
-      : describeOrderer(orderer),
-  );
+  const text = orderers.flatMap((orderer) => {
+    const { name, host, key } = orderer;
+    if (key === null) return `${tick} ${host} runs the NATS server of the retired ${name}.`;
+    if (!intact.includes(name)) return describeOrderer(orderer);
+    return `${tick} ${name} runs on ${host}, which has its key, so nothing was replaced.`;
+  });
   const advice = `Earlier backups list the old key. Renew your offline seed with "${typedCommand(session.terminal, 'cairn deploy --offline-dir DIR')}", create a new backup, and copy the cluster directory.`;
   return { ...resultOf(report, text), notes: intact.length < names.length ? [advice] : [] };
 }

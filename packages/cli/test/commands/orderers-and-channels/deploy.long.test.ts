@@ -5,6 +5,7 @@ import {
   existsSync,
   readdirSync,
   readFileSync,
+  rmSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
@@ -96,6 +97,13 @@ test.each([
     expect([exitCode, notes]).toEqual([2, expect.stringContaining('missing.nk')]);
     expect(notes).not.toContain('checking');
   }
+});
+
+test('a channel whose definition is deleted before its creation is forgotten', async () => {
+  rmSync(join(dir, 'channels', 'mychannel.yaml'));
+  writeFileSync(join(dir, 'channels', 'payments.yaml'), 'channel: payments\n');
+  await run('deploy');
+  expect(JSON.parse(textOf('cluster.json')).channels).not.toContain('mychannel');
 });
 
 test('a file that is not a package is rejected', async () => {
