@@ -3,7 +3,8 @@
  * copy lacks. The member need not be trusted, and may have a different history.
  *
  * The walk starts at the member's latest config block, and follows the links that `walkConfigs`
- * describes back to a block that is known here.
+ * describes back to a block that is known here. Verification runs forward, so a walk that does not fit in
+ * memory is divided into segments, and all but the oldest are fetched a second time.
  */
 import {
   type Block,
@@ -24,8 +25,10 @@ import {
 import { orNull } from '../errors.ts';
 import type { FetchCallback } from '../fetch-result.ts';
 
-/** Bounds the bytes that this orderer processes if another orderer serves forged blocks. */
-const WALK_BYTES_MAX = 32 * 1024 * 1024;
+/** Bounds the memory for unverified blocks, which another orderer may have forged. */
+const SEGMENT_BYTES_MAX = 32 * 1024 * 1024;
+/** Bounds the length of a forged walk. */
+const SEGMENTS_MAX = 32;
 
 export interface HistorySource {
   readonly crypto: Crypto;
@@ -71,25 +74,64 @@ export function readHistory(
   source: HistorySource,
   latest: WalkedBlock,
   done: (result: HistoryResult) => void,
+  segmentBytesMax = SEGMENT_BYTES_MAX,
 ): void {
-  const path = new Map<number, WalkedBlock>();
-  let pathBytes = 0;
+  let segment = newSegment(latest.header.number);
+  /** The last blocks of the segments that were dropped unverified, newest first. */
+  const postponed: BlockNumber[] = [];
+  let segmentCount = 1;
+  let verified: (MemberHistory & { readonly state: ChainState }) | null = null;
+
+  const verifySegment = (start: ChainState): void => {
+    const states = verifyPath(source.crypto, start, segment);
+    if (states === null) return done('invalid');
+    const added = states.slice(1).map(({ number, config }) => ({
+      block: segment.path.get(number) as Block,
+      config,
+    }));
+    const { common, later } = verified ?? { common: start.config, later: [] };
+    const history = { common, later: [...later, ...added] };
+    const end = postponed.pop();
+    if (end === undefined) return done(history);
+    verified = { ...history, state: states.at(-1)! };
+    segment = newSegment(end);
+    fetchWalkedBlock(source, end, visit);
+  };
+
   const visit = (block: WalkedBlock | null): void => {
     if (block === null) return done('unavailable');
     const { kind, number, configNumber } = block.header;
-    const common = commonStateAt(source, block);
+    const common = verified === null ? commonStateAt(source, block) : null;
     if (common === 'unreadable') return done('unavailable');
-    if (common !== null) return done(verifyPath(source.crypto, common, latest.header.number, path));
+    if (common !== null) return verifySegment(common);
     const link = kind === 'config' ? number - 1 : configNumber;
-    pathBytes += 'body' in block ? block.bytes.length : 0;
-    const isLinked = link >= 0 && link < number;
-    const isRepeatedData = kind === 'data' && path.get(number + 1)?.header.kind !== 'config';
-    if (!isLinked || isRepeatedData || pathBytes > WALK_BYTES_MAX) return done('invalid');
-    path.set(number, block);
-    fetchWalkedBlock(source, link, visit);
+    const isLinked = link >= (verified?.state.number ?? 0) && link < number;
+    const isRepeatedData =
+      kind === 'data' && segment.path.get(number + 1)?.header.kind !== 'config';
+    if (!isLinked || isRepeatedData) return done('invalid');
+    if ('body' in block) {
+      if (segment.bytes >= segmentBytesMax) {
+        if (++segmentCount > SEGMENTS_MAX) return done('invalid');
+        postponed.push(segment.end);
+        segment = newSegment(number);
+      }
+      segment.bytes += block.bytes.length;
+    }
+    segment.path.set(number, block);
+    if (link === verified?.state.number) verifySegment(verified.state);
+    else fetchWalkedBlock(source, link, visit);
   };
   visit(latest);
 }
+
+/** A part of the walk, which ends with the config block `end`. */
+interface Segment {
+  readonly end: BlockNumber;
+  readonly path: Map<number, WalkedBlock>;
+  bytes: number;
+}
+
+const newSegment = (end: BlockNumber): Segment => ({ end, path: new Map(), bytes: 0 });
 
 /** Returns the chain state after a config block that needs no verification, or null. */
 function commonStateAt(
@@ -107,19 +149,15 @@ function commonStateAt(
   return state instanceof LedgerError ? null : state;
 }
 
+/** Returns `start` and the state after each later config block, or null if a block is invalid. */
 function verifyPath(
   crypto: Crypto,
-  common: ChainState,
-  latest: BlockNumber,
-  path: ReadonlyMap<number, WalkedBlock>,
-): HistoryResult {
-  const known = (number: BlockNumber) => (number === common.number ? common : undefined);
-  const walk = walkConfigs({ crypto, known, begin: () => common }, latest);
+  start: ChainState,
+  { end, path }: Segment,
+): readonly ChainState[] | null {
+  const known = (number: BlockNumber) => (number === start.number ? start : undefined);
+  const walk = walkConfigs({ crypto, known, begin: () => start }, end);
   let step = walk.next();
   while (!step.done) step = walk.next(path.get(step.value)!);
-  if (!step.value.ok) return 'invalid';
-  const later = step.value.states
-    .slice(1)
-    .map(({ number, config }) => ({ block: path.get(number) as Block, config }));
-  return { common: common.config, later };
+  return step.value.ok ? step.value.states : null;
 }

@@ -39,6 +39,7 @@ interface Check {
   cached: { readonly hash: Hash; readonly history: MemberHistory } | null;
   /** Set while the channel's start waits for this member. */
   isAwaited: boolean;
+  hasReportedInvalid: boolean;
 }
 
 export interface CheckedMember {
@@ -190,6 +191,7 @@ export class HistoryChecks {
     const end = (result: HistoryResult): void => {
       check.stage = 'idle';
       check.isAwaited = false;
+      if (result === 'invalid') this.#reportInvalid(name, check);
       const { claimedRank } = check;
       const history = typeof result === 'string' ? null : this.#withoutApplied(result);
       if (history !== null) this.#onChecked({ name, history, claimedRank, source });
@@ -207,6 +209,13 @@ export class HistoryChecks {
         end(history);
       });
     });
+  }
+
+  #reportInvalid(name: string, check: Check): void {
+    if (check.hasReportedInvalid) return;
+    check.hasReportedInvalid = true;
+    const text = `The config blocks of ${name} cannot be verified, so this orderer ignores any recovery that they contain. Compare the members with "cairn verify"`;
+    this.#channel.host.logger.warn({}, text);
   }
 
   /**
@@ -256,4 +265,5 @@ const newCheck = (): Check => ({
   claimedRank: 0,
   cached: null,
   isAwaited: false,
+  hasReportedInvalid: false,
 });
