@@ -33,7 +33,15 @@ const headers = [
     'Cairn-Signature',
     'Accept',
   ],
-  ...['Cairn-Damaged-On', 'Status', 'traceparent', 'tracestate', 'Nats-Service-Error-Code', 'X'],
+  ...[
+    'Cairn-Damaged-On',
+    'Cairn-Detour',
+    'Status',
+    'traceparent',
+    'tracestate',
+    'Nats-Service-Error-Code',
+    'X',
+  ],
 ];
 const traceparent = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
 

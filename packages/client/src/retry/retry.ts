@@ -26,6 +26,7 @@ import {
   cairnError,
   type ErrorCode,
   type HeaderRecord,
+  headerNames,
   matchesRequest,
   type Rejection,
   type RequestOutcome,
@@ -245,7 +246,10 @@ class PendingRequest<T> {
     const open = bus.request(
       target === null ? subject : detour!.subjectOf(target),
       target !== null && detour?.prefix ? concatBytes(detour.prefix, payload) : payload,
-      { timeoutMs: ATTEMPT_LIFETIME_MS, headers },
+      {
+        timeoutMs: ATTEMPT_LIFETIME_MS,
+        headers: target === null ? headers : { ...headers, [headerNames.detour]: 'true' },
+      },
       (outcome) => {
         this.#open.delete(open);
         this.#guard(() => this.#received(outcome, attempt));

@@ -1,4 +1,4 @@
-import { type BusMessage, subjectsOf } from '@cairn/transport';
+import { type BusMessage, headerNames, subjectsOf } from '@cairn/transport';
 import { expect, test } from 'vitest';
 import { READS_INITIAL } from '../../src/flow-control/read-window.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
@@ -72,6 +72,20 @@ test.each([50, 400, 60_000])('reads avoid a member that takes %i ms', async (del
   const direct = sent.filter((subject) => subject === subjectsOf().fetchFrom(CHANNEL, 'orderer1'));
   expect(direct.length).toBeGreaterThan(85);
   expect(await reading).toBe('unknown');
+});
+
+test('a read that is sent to the leader is marked, so that a fenced copy can reject it', async () => {
+  const { time, read, ordererBus } = start({ orderer3: 400 });
+  const marks = new Set<string | undefined>();
+  ordererBus.subscribe(subjectsOf().fetchFrom(CHANNEL, 'orderer1'), (message) => {
+    marks.add(message.header(headerNames.detour));
+  });
+  const reading = (async () => {
+    for (let count = 0; count < 20; count++) await read();
+  })();
+  await time.pass(5_000);
+  await reading;
+  expect([...marks]).toEqual(['true']);
 });
 
 test.each([490, 520])('reads avoid a member that reports its lag after %i ms', async (delayMs) => {

@@ -190,10 +190,12 @@ export class ChannelEndpoints {
   #ownEndpoints(subjects: Subjects): ServiceEndpoint[] {
     const { channel, ordererName } = this.#context;
     const { name } = channel;
-    const fetch = this.#readHandler('fetch', (request) =>
-      handleFetch(this.#context, request, null),
-    );
-    const info = this.#handler((request) => handleInfoHere(this.#context, request));
+    const fetch = this.#readHandler('fetch', (request) => {
+      if (this.#admitsByName(request)) handleFetch(this.#context, request, null);
+    });
+    const info = this.#handler((request) => {
+      if (this.#admitsByName(request)) handleInfoHere(this.#context, request);
+    });
     const [submit, batch] = [this.#submission(readSubmit), this.#submission(readBatch)];
     return [
       { name: 'fetch-here', subject: subjects.fetchFrom(name, ordererName), handle: fetch },
@@ -201,6 +203,17 @@ export class ChannelEndpoints {
       { name: 'submit-here', subject: subjects.submitTo(name, ordererName), ...submit },
       { name: 'batch-here', subject: subjects.batchTo(name, ordererName), ...batch },
     ];
+  }
+
+  /**
+   * A fenced copy can be inspected by name. A client that takes it for the leader wants the channel's
+   * answer instead, so its request is rejected.
+   */
+  #admitsByName(request: ServiceRequest): boolean {
+    const { fence, identity } = this.#context.channel;
+    if (!fence.isHeld || request.header(headerNames.detour) === undefined) return true;
+    respondRejection(request, identity, 'NO_ANSWER', { message: FENCED_MESSAGE });
+    return false;
   }
 
   #leaderEndpoints(subjects: Subjects): ServiceEndpoint[] {

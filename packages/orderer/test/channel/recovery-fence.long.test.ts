@@ -12,7 +12,7 @@ import {
   utf8Decode,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { RECOVERY_TERM_INCREMENT } from '@cairn/transport';
+import { headerNames, RECOVERY_TERM_INCREMENT } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { nextBlock } from '../../src/blocks/next-block.ts';
 import { type MemoryCluster, subjects } from '../support/memory-cluster.ts';
@@ -60,6 +60,17 @@ describe.each([1, 2, 3])('a member with abandoned blocks (seed %i)', (seed) => {
     expect(problem.message).toContain(`"cairn member add ${A} -c ${CHANNEL}"`);
     expect(cluster.blocksOf(A)).toHaveLength(2 + lostBlocks);
     expect(cluster.call(subjects.fetchFrom(CHANNEL, A), '2').status).toBe(200);
+  });
+
+  test('does not answer a client that takes it for the leader', () => {
+    const cluster = recovered(seed, 4);
+    cluster.start(A);
+    cluster.world.runFor(200);
+    const detour = { [headerNames.detour]: 'true' };
+    const read = (name: string) => cluster.call(subjects.fetchFrom(CHANNEL, name), '2', detour);
+    expect([read(A).json.error.code, read(SURVIVOR).status]).toEqual(['NO_ANSWER', 200]);
+    const { json } = cluster.call(subjects.infoFrom(CHANNEL, A), '', detour);
+    expect(json.error.code).toBe('NO_ANSWER');
   });
 
   test.each([0, 150])('never answers, even at its start, with a delay of %i ms', (delayMs) => {

@@ -76,6 +76,8 @@ export const headerNames = {
   damagedOn: 'Cairn-Damaged-On',
   /** Marks a fetch from another orderer, which the read metrics omit. It grants nothing. */
   peer: 'Cairn-Peer',
+  /** Marks a read that names an orderer only as a shortcut, and still needs the channel's answer. */
+  detour: 'Cairn-Detour',
   traceparent: 'traceparent',
   tracestate: 'tracestate',
 } as const;
