@@ -16,7 +16,7 @@ import { type Figures, type Series, systemOf } from '../support/report.ts';
 import { runRounds } from '../support/rounds.ts';
 import { type Workspace, withCleanUp } from '../support/workspace.ts';
 import { type ClientPlan, connectClient } from './clients.ts';
-import type { CallsOptions } from './flags.ts';
+import type { CallsOptions, FaultName } from './flags.ts';
 import { SYSTEM_NAMES } from './targets.ts';
 
 const WRITE_INTERVAL_MS = 50;
@@ -27,14 +27,22 @@ const OUTAGE_MS_MAX = 60_000;
 const LATER_WRITES = 20;
 const SLOW_WRITE_MS = 500;
 
-const FAULTS = [
-  { load: 'leader killed', signal: 'SIGKILL', includesNats: false },
-  { load: 'leader frozen', signal: 'SIGSTOP', includesNats: false },
-  { load: 'leader and its NATS server killed', signal: 'SIGKILL', includesNats: true },
-  { load: 'leader and its NATS server frozen', signal: 'SIGSTOP', includesNats: true },
-] as const;
+interface Fault {
+  readonly load: string;
+  readonly signal: 'SIGKILL' | 'SIGSTOP';
+  readonly includesNats: boolean;
+}
 
-type Fault = (typeof FAULTS)[number];
+const FAULTS: Record<FaultName, Fault> = {
+  kill: { load: 'leader killed', signal: 'SIGKILL', includesNats: false },
+  freeze: { load: 'leader frozen', signal: 'SIGSTOP', includesNats: false },
+  'kill-both': { load: 'leader and its NATS server killed', signal: 'SIGKILL', includesNats: true },
+  'freeze-both': {
+    load: 'leader and its NATS server frozen',
+    signal: 'SIGSTOP',
+    includesNats: true,
+  },
+};
 
 interface Victim {
   /** The processes that fail. */
@@ -46,7 +54,8 @@ interface Victim {
 export function measureFailover({ folder }: Workspace, options: CallsOptions): Promise<Series[]> {
   const { checkouts, systems, size: sizeBytes } = options;
   const peers = systems.filter((system) => system === 'etcd' || system === 'jetstream');
-  const trials = FAULTS.flatMap((fault) => {
+  const trials = options.faults.flatMap((name) => {
+    const fault = FAULTS[name];
     // Each measurement has a new cluster, so that no system is still recovering from the last fault.
     const trialOf = (system: string, start: (workspace: Workspace) => Promise<Victim>) => ({
       system,

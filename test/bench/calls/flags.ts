@@ -16,7 +16,9 @@ const PARTS = ['write', 'idle', 'failover', 'channels', 'scrapes', 'member-down'
 const SYSTEMS = ['library', 'rest', 'etcd', 'jetstream'] as const;
 const DISKS = ['local', ...PROFILE_NAMES] as const;
 const REST_SERVERS = ['gateway', 'leader', 'follower'] as const;
+const FAULTS = ['kill', 'freeze', 'kill-both', 'freeze-both'] as const;
 
+export type FaultName = (typeof FAULTS)[number];
 export type System = (typeof SYSTEMS)[number];
 
 export const flags = {
@@ -38,6 +40,7 @@ export const flags = {
     value: '500,1000',
     meaning: 'channels, scrapes, member-down: counts, separated by commas',
   },
+  faults: { value: FAULTS.join(), meaning: 'failover: what happens to the leader and its server' },
   'apart-ms': { value: 0, meaning: 'member-down: round-trip time between the orderers' },
   rounds: { value: 5, meaning: 'measurements of each load on each system' },
   seconds: { value: 2, meaning: 'duration of one measurement' },
@@ -78,6 +81,7 @@ export function parseOptions(words: readonly string[]) {
     ...values,
     parts,
     disk,
+    faults: values.faults.split(',').map((name) => parseChoice('faults', name, FAULTS)),
     checkouts: checkoutsOf(values.against),
     systems: values.systems.split(',').map((name) => parseChoice('systems', name, SYSTEMS)),
     loads: parts.includes('write') ? [...distinct.values()] : [],
