@@ -134,6 +134,13 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     });
   });
 
+  test('a NATS server that has lost its routes fails the deployment', async () => {
+    // The first servers still get routes from those that have the old setting.
+    await administer('cp cluster/cairn.env good.env; sed -i s/6222/6223/g cluster/cairn.env');
+    await expectFailure('cairn deploy', 4, /no route to another NATS server/);
+    await administer('mv good.env cluster/cairn.env; cairn deploy');
+  });
+
   test('a setting that was edited on a machine is not lost unasked', async () => {
     await deployment.run('ledger3', 'echo CAIRN_SITE=north >/etc/cairn/orderer3.env');
     await expectFailure('cairn deploy', 1, /orderer3\.env on .* would be lost \(line 1\)/);

@@ -234,13 +234,13 @@ export class Rollout {
     const { target } = plan;
     const { clusterDir, observer } = this.#context;
     const { allowDowntime } = this.#options;
+    const hasOtherServer = this.plans.some(
+      (other) => other !== plan && other.target.runsNats && !this.failures.has(other.target.name),
+    );
     if (!allowDowntime) {
       const alternative = ', and repeat this command. To accept an outage, add --allow-downtime';
       // An orderer can be cut off while its NATS server restarts, so both need a quorum without it.
       await requireQuorumWithout(target.name, alternative, this.#context);
-      const hasOtherServer = this.plans.some(
-        (other) => other !== plan && other.target.runsNats && !this.failures.has(other.target.name),
-      );
       // The orderers of other organizations have servers of their own.
       if (service === 'nats' && !hasOtherServer && organizationOf(clusterDir) === null)
         throw rejected(
@@ -249,7 +249,8 @@ export class Rollout {
     }
     if (!this.#written.has(target.name)) await this.#write(plan, true);
     observer.onProgress(`${target.name}: restarting ${unitOf(target, service)}`);
-    await restartService(target, service, allowDowntime ? 'started' : 'ready', this.#context);
+    const mayStayAlone = allowDowntime || (service === 'nats' && !hasOtherServer);
+    await restartService(target, service, mayStayAlone ? 'started' : 'ready', this.#context);
   }
 
   async #onEach(work: (plan: MachinePlan) => Promise<void>): Promise<void> {

@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { unavailable } from '@cairn/toolkit';
 import { parseJson } from '@cairn/transport';
+import { z } from 'zod';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { firstProblem, parseReadiness, type Readiness } from '../lifecycle/readiness.ts';
 import type { Observer } from '../observer.ts';
@@ -42,7 +43,10 @@ export async function restartService(
   await runScript(machine, `rm -f ${marker}`, context.observer);
 }
 
-/** A `started` orderer has opened its data and reached NATS. A `ready` one also votes. */
+/**
+ * A `started` orderer has opened its data and reached NATS, and a `ready` one also votes. A `started`
+ * NATS server accepts clients, and a `ready` one also has a route to another server.
+ */
 export type Goal = 'started' | 'ready';
 
 const NOT_STARTED = ['NOT_OPEN', 'DISCONNECTED', 'STOPPING'];
@@ -57,8 +61,16 @@ export function hasReached(goal: Goal, readiness: Readiness): boolean {
   return goal === 'started' && !codesIn(readiness).some((code) => NOT_STARTED.includes(`${code}`));
 }
 
-function probeUrlOf(clusterDir: ClusterDirectory, name: string, service: Service): string {
-  if (service === 'nats') return `${NATS_MONITOR_URL}/healthz`;
+const routesSchema = z.object({ num_routes: z.number().positive() });
+
+/** A server without routes reports itself as healthy, although its clients reach no other machine. */
+const parseRoutes = (isOk: boolean, body: unknown): Readiness => ({
+  ready: isOk && routesSchema.safeParse(body).success,
+  problem: 'It has no route to another NATS server. Check NATS_ROUTES in cairn.env, and port 6222.',
+  channels: [],
+});
+
+function readinessUrlOf(clusterDir: ClusterDirectory, name: string): string {
   const { CAIRN_OPERATIONS_HOST: host = '', CAIRN_OPERATIONS_PORT: port } = variablesOf(
     clusterDir,
     name,
@@ -80,7 +92,13 @@ export async function waitForService(
 ): Promise<void> {
   const { signal, waitLimitMs = Number.POSITIVE_INFINITY } = observer;
   const unit = unitOf(machine, service);
-  const script = `${httpGetCommand(probeUrlOf(clusterDir, machine.name, service))} | report probe
+  const needsRoute = service === 'nats' && goal === 'ready';
+  const url =
+    service === 'nats'
+      ? `${NATS_MONITOR_URL}/${needsRoute ? 'routez' : 'healthz'}`
+      : readinessUrlOf(clusterDir, machine.name);
+  const parse = needsRoute ? parseRoutes : parseReadiness;
+  const script = `${httpGetCommand(url)} | report probe
 systemctl is-active --quiet ${quote(unit)} || { echo Its log ends with:; ${logOf(quote(unit))}; } | report failure
 `;
   const startMs = performance.now();
@@ -92,8 +110,7 @@ systemctl is-active --quiet ${quote(unit)} || { echo Its log ends with:; ${logOf
       throw unavailable('START_FAILED', message);
     }
     const [, status, body = ''] = /^(\d+)\n(.*)/s.exec(reported('probe')) ?? [];
-    const readiness =
-      status === undefined ? null : parseReadiness(status === '200', parseJson(body));
+    const readiness = status === undefined ? null : parse(status === '200', parseJson(body));
     if (readiness !== null && (service === 'nats' ? readiness.ready : hasReached(goal, readiness)))
       return;
     const problem = lastLinesOf(
