@@ -309,18 +309,19 @@ export class Channel {
 
   /** Starts the channel with an early pre-vote instead of waiting for an election timeout. */
   start(): void {
-    const { raft, host, leader, peers } = this.#record;
+    const { raft, host } = this.#record;
     this.membership.confirmSoon();
     this.membership.warnIfRemoved();
-    this.fence.start((deferred) => {
+    this.fence.start((deferred, hasTimedOut) => {
+      // Members that start together give up on a silent member together, and would split the vote.
+      if (!hasTimedOut && this.state === 'active' && !this.fence.isFenced) {
+        this.quiescence.wake(raft);
+        raft.campaign();
+        host.markDirty();
+      }
+      // These come second, so that the new pre-vote does not compete with one that it just granted.
       for (const message of deferred)
         if (this.takesPart && this.fence.admits(message)) this.receive(message);
-      if (this.state !== 'active' || this.fence.isFenced || raft.leader !== NO_MEMBER) return;
-      // After a long wait, the randomized timeout is due, and is less likely to split the vote.
-      if (leader.isMissingFor(peers.electionTimeoutMs, peers)) return;
-      this.quiescence.wake(raft);
-      raft.campaign();
-      host.markDirty();
     });
   }
 

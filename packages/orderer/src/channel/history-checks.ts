@@ -72,7 +72,7 @@ export class HistoryChecks {
   readonly #checks = new Map<string, Check>();
   /** The committed configurations, oldest first. */
   readonly #configs: ConfigAt[];
-  #onStarted: (() => void) | null = null;
+  #onStarted: ((hasTimedOut: boolean) => void) | null = null;
   #startTimer: Cancellable | null = null;
   #isClosed = false;
 
@@ -93,15 +93,16 @@ export class HistoryChecks {
 
   /**
    * Checks every member, and then calls `done`. A member that can take part in the channel replies
-   * within an election timeout, so a silent one delays the start by no more than that.
+   * within an election timeout, so a silent one delays the start by no more than that. `done` is told
+   * whether the start had to give up on one.
    */
-  start(done: () => void): void {
+  start(done: (hasTimedOut: boolean) => void): void {
     const { log, orderer } = this.#channel;
     // A new channel must not wait for its members, which may still be storing block 0. An invited
     // copy also has only that block, but is not listed in it.
     const isNew = !log.hasBegun && ownNodeIn(log.config, orderer) !== null;
     const names = isNew ? [] : this.#otherNames;
-    if (names.length === 0) return done();
+    if (names.length === 0) return done(false);
     // An orderer opens all of its channels in one pass, which must not count against the timeouts.
     this.#setStartTimer(0, () => {
       this.#onStarted = done;
@@ -116,7 +117,7 @@ export class HistoryChecks {
       this.#waitForMembers(elections + 1);
       for (const check of this.#checks.values())
         check.isAwaited &&= check.stage === 'walking' && elections < START_ELECTIONS_MAX;
-      this.#endStartIfDue();
+      this.#endStartIfDue(true);
     });
   }
 
@@ -128,12 +129,12 @@ export class HistoryChecks {
     if (!this.#isClosed) this.#channel.host.runOrFail(work);
   }
 
-  #endStartIfDue(): void {
+  #endStartIfDue(hasTimedOut = false): void {
     const done = this.#onStarted;
     if (done === null || [...this.#checks.values()].some(({ isAwaited }) => isAwaited)) return;
     this.#onStarted = null;
     this.#startTimer?.cancel();
-    done();
+    done(hasTimedOut);
   }
 
   /** Ignores all replies from now on, because the channel's store is about to be closed. */

@@ -130,7 +130,7 @@ export class RecoveryFence {
   }
 
   /** Restores the stored fence, and calls `done` once the other members have been checked. */
-  start(done: (deferred: readonly Message[]) => void): void {
+  start(done: (deferred: readonly Message[], hasTimedOut: boolean) => void): void {
     const { store, raft } = this.#record;
     const forkedAt = store.forkedAt();
     if (forkedAt !== null || store.awaitsRecovery()) {
@@ -141,10 +141,10 @@ export class RecoveryFence {
       else this.#enterForked(forkedAt);
     }
     this.#channel.holdChanged();
-    this.checks.start(() => {
+    this.checks.start((hasTimedOut) => {
       this.#isStarting = false;
       this.#channel.holdChanged();
-      done(this.#deferred.splice(0));
+      done(this.#deferred.splice(0), hasTimedOut);
     });
   }
 

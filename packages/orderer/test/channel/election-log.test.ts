@@ -1,3 +1,4 @@
+import { type MemberId, toIndex } from '@cairn/raft';
 import { describe, expect, test } from 'vitest';
 import type { Logger } from '../../src/telemetry.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
@@ -97,5 +98,23 @@ describe('the election log', () => {
     expect(said(first, new RegExp(`^${id} became follower at term ${term}$`))).not.toEqual([]);
     expect(said(first, new RegExp(`^Raft leader changed: 0 -> ${leaderId}$`))).toHaveLength(1);
     expect(cluster.channelOf(second).term).toBe(term);
+  });
+
+  test("shows a returning member's pre-vote even if a heartbeat arrives during its start", () => {
+    const { cluster, lines, said } = recordingCluster();
+    cluster.start();
+    const first = cluster.awaitLeader();
+    cluster.kill(first);
+    const leader = cluster.channelOf(cluster.awaitLeader());
+    lines.length = 0;
+    cluster.start(first);
+    const returning = cluster.channelOf(first);
+    const from = cluster.nodeId(leader.leaderName!) as MemberId;
+    const to = cluster.nodeId(first) as MemberId;
+    const { term } = leader;
+    returning.receive({ type: 'heartbeat', from, to, term, commit: toIndex(0), probe: 0 });
+    cluster.world.runFor(50);
+    expect(said(first, /became pre-candidate at term/)).toHaveLength(1);
+    expect(returning.leaderName).toBe(leader.leaderName);
   });
 });
