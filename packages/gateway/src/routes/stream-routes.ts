@@ -141,12 +141,12 @@ function stream(context: RouteContext, request: RouteRequest, isLive: boolean): 
     });
     const start = { position: { number: last, hash: null }, height };
     const blocks = new EventCursor(channel, blockFormat(channel), start, opened);
-    const events = isLive
-      ? context.raftStatusRelay.mergeWithBlocks(channel.name, blocks, opened.signal)
-      : blocks;
-    return eventStreamResponse(events, seen === null ? last : null, opened, () =>
-      blocks.explainSilence(),
-    );
+    const startId = seen === null ? last : null;
+    const explain = () => blocks.explainSilence();
+    if (!isLive) return eventStreamResponse(blocks, startId, opened, explain);
+    const { raftStatusRelay } = context;
+    const events = raftStatusRelay.mergeWithBlocks(channel.name, blocks, opened.signal, explain);
+    return eventStreamResponse(events, startId, opened);
   });
 }
 

@@ -12,7 +12,7 @@ import { Prefetch } from './prefetch.ts';
 import type { StreamAccount } from './stream-memory.ts';
 
 /** Clients may assume that a connection is dead if it is silent for longer than this. */
-const KEEP_ALIVE_INTERVAL_MS = 5_000;
+export const KEEP_ALIVE_INTERVAL_MS = 5_000;
 const RECONNECT_AFTER_MS = 1_000;
 /** No further event is added to a write of this size. */
 export const CHUNK_CHARACTERS_MAX = 64 * 1024;
@@ -50,7 +50,7 @@ export interface OpenStream {
 }
 
 /** Returns the event to send instead of a keep-alive comment, or null if the channel is idle. */
-type SilenceExplainer = () => string | null;
+export type SilenceExplainer = () => string | null;
 
 /** Waits for an event and for a turn, and returns all the events that are ready by then. */
 async function collectChunk(

@@ -12,7 +12,7 @@ import {
   WATCH_LEASE_MS,
 } from '@cairn/transport';
 import { z } from 'zod';
-import { eventText } from './event-stream.ts';
+import { eventText, KEEP_ALIVE_INTERVAL_MS, type SilenceExplainer } from './event-stream.ts';
 import { Prefetch } from './prefetch.ts';
 
 const STATE_BYTES_MAX = 64 * 1024;
@@ -90,19 +90,32 @@ export class RaftStatusRelay {
     this.#clock = clock;
   }
 
-  /** Merges block events with election events, until `blocks` ends or `signal` is aborted. */
+  /**
+   * Merges block events with election events, until `blocks` ends or `signal` is aborted. Elections
+   * keep the merged stream from falling silent during an outage, so it explains the lack of blocks.
+   */
   async *mergeWithBlocks(
     channel: string,
     blocks: AsyncIterable<string>,
     signal: AbortSignal,
+    explainSilence: SilenceExplainer,
   ): AsyncGenerator<string> {
     const waiting: string[] = [];
     const source = new Prefetch(blocks[Symbol.asyncIterator]());
-    const leave = this.#join(channel, (events) => {
+    const enqueue = (events: readonly string[]): void => {
       waiting.push(...events);
       if (waiting.length > QUEUED_EVENTS_MAX) waiting.splice(0, waiting.length - QUEUED_EVENTS_MAX);
       source.interrupt();
-    });
+    };
+    const unwatch = this.#join(channel, enqueue);
+    const silence = setInterval(() => {
+      const event = explainSilence();
+      if (event !== null) enqueue([event]);
+    }, KEEP_ALIVE_INTERVAL_MS);
+    const leave = (): void => {
+      clearInterval(silence);
+      unwatch();
+    };
     signal.addEventListener('abort', leave, { once: true });
     let chunk = '';
     let dueMs = 0;
@@ -122,6 +135,7 @@ export class RaftStatusRelay {
         if (arrived === null) continue;
         if (arrived.done === true) break;
         chunk += arrived.value;
+        silence.refresh();
       }
       if (chunk !== '') yield chunk;
     } finally {

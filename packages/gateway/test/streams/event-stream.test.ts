@@ -2,7 +2,7 @@ import { utf8 } from '@cairn/ledger';
 import { realClock } from '@cairn/platform';
 import { until } from '@cairn/test/support/until';
 import type { Bus, BusMessage } from '@cairn/transport';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { eventText } from '../../src/streams/event-stream.ts';
 import { RaftStatusRelay } from '../../src/streams/raft-status-relay.ts';
 import {
@@ -37,7 +37,10 @@ async function* eventsThat(...steps: readonly (string | number)[]) {
   }
 }
 
-test('blocks and elections in quick succession are sent together, in order', async () => {
+const state = { atMs: 1, role: 'leader', term: 2, leader: 'orderer1', height: 3, fill: null };
+
+/** Merges `blocks` with the states that the test reports for one orderer. */
+function openLive(blocks: AsyncIterable<string>, explainSilence: () => string | null) {
   let receive = (_: BusMessage): void => {};
   const bus = {
     subscribe: (_: string, handler: typeof receive) => {
@@ -47,21 +50,39 @@ test('blocks and elections in quick succession are sent together, in order', asy
     publish: () => {},
     flush: () => {},
   } as unknown as Bus;
-  const { signal } = new AbortController();
-  const blocks = eventsThat('a', 'b', 'c', 250, 'd');
-  const pieces = new RaftStatusRelay(bus, subjects, realClock).mergeWithBlocks(
-    'mychannel',
-    blocks,
-    signal,
-  );
+  const stop = new AbortController();
+  onTestFinished(() => stop.abort());
+  const relay = new RaftStatusRelay(bus, subjects, realClock);
+  const pieces = relay.mergeWithBlocks('mychannel', blocks, stop.signal, explainSilence);
+  const report = (reported: object): void => {
+    const payload = utf8(JSON.stringify({ ...reported, steps: [] }));
+    receive({ subject: subjects.state('mychannel', 'orderer1'), payload } as BusMessage);
+  };
+  return { pieces, report, stop };
+}
+
+test('blocks and elections in quick succession are sent together, in order', async () => {
+  const { pieces, report } = openLive(eventsThat('a', 'b', 'c', 250, 'd'), () => null);
   expect((await pieces.next()).value).toBe('a');
-  const state = { atMs: 1, role: 'leader', term: 2, leader: 'orderer1', height: 3, fill: null };
-  const payload = utf8(JSON.stringify({ ...state, steps: [] }));
-  receive({ subject: subjects.state('mychannel', 'orderer1'), payload } as BusMessage);
+  report(state);
   const role = eventText('role', { orderer: 'orderer1', ...state, fill: undefined });
   expect((await pieces.next()).value).toBe(`${role}bc`);
   expect((await pieces.next()).value).toBe('d');
   expect((await pieces.next()).done).toBe(true);
+});
+
+test('an outage is reported although elections keep the stream busy', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { pieces, report, stop } = openLive(eventsThat('a', 2_000), () => 'waiting');
+  await pieces.next();
+  vi.advanceTimersByTime(4_000);
+  report({ ...state, role: 'pre-candidate', leader: null });
+  expect((await pieces.next()).value).toMatch(/^event: role\n.*\n\n$/);
+  vi.advanceTimersByTime(1_000);
+  expect((await pieces.next()).value).toBe('waiting');
+  stop.abort();
+  expect(vi.getTimerCount()).toBe(0);
 });
 
 describe('event streams over HTTP', () => {
