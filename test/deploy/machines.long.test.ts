@@ -138,7 +138,10 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     // The first servers still get routes from those that have the old setting.
     await administer('cp cluster/cairn.env good.env; sed -i s/6222/6223/g cluster/cairn.env');
     await expectFailure('cairn deploy', 4, /no route to another NATS server/);
-    await administer('mv good.env cluster/cairn.env; cairn deploy');
+    // This restart does not wait for a route, but the check at the end does.
+    await expectFailure('cairn deploy --allow-downtime', 4, /no route to another NATS server/);
+    // The CLI may connect to the isolated server, where it cannot confirm a quorum.
+    await administer('mv good.env cluster/cairn.env; cairn deploy --allow-downtime');
   });
 
   test('a setting that was edited on a machine is not lost unasked', async () => {

@@ -60,6 +60,7 @@ export async function deploy(
   await rollout.prepare();
   await rollout.start();
   await rollout.restart();
+  await rollout.requireRoutes();
   if (rollout.failure !== null) return { ...report, failure: rollout.failure };
   const channels = defined.length === 0 ? [] : await createChannels(defined, context);
   // The checks that follow would otherwise report an election or a catch-up as a problem.

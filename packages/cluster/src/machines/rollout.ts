@@ -199,6 +199,19 @@ export class Rollout {
     }
   }
 
+  /**
+   * Checks the routes once all servers run with their new settings. A first start, or a restart that
+   * accepts downtime, does not wait for them. An organization may not have its routes yet.
+   */
+  async requireRoutes(): Promise<void> {
+    const servers = this.plans.filter(({ target }) => target.runsNats);
+    const isOrganization = organizationOf(this.#context.clusterDir) !== null;
+    if (this.failures.size > 0 || servers.length < 2 || isOrganization) return;
+    await this.#onEach(async ({ target }) => {
+      if (target.runsNats) await waitForService(target, 'nats', 'ready', this.#context);
+    });
+  }
+
   /** Returns one error that names every machine that does not match the cluster directory, or null. */
   get failure(): CommandError | null {
     const lost = this.plans
