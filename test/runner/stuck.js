@@ -28,7 +28,13 @@ function endRun(file) {
   process.stderr.write(`\nSTUCK: ${name} has not ended for ${LIMIT_MINUTES} minutes. Running:\n`);
   const descendants = descendantsOf(process.pid);
   for (const { line } of descendants) process.stderr.write(`${line}\n`);
-  for (const { pid } of [...descendants, process]) process.kill(pid, 'SIGKILL');
+  for (const { pid } of [...descendants, process]) {
+    try {
+      process.kill(pid, 'SIGKILL');
+    } catch {
+      // It has exited since the listing, for example together with its parent.
+    }
+  }
 }
 
 function descendantsOf(ancestor) {
