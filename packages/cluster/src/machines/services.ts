@@ -82,6 +82,8 @@ function readinessUrlOf(clusterDir: ClusterDirectory, name: string): string {
 const POLL_MS = 250;
 /** How long a service may report the same problem. A slow start reports its progress. */
 const STALL_MS = 90_000;
+/** A NATS server retries its routes every second. */
+const ROUTE_STALL_MS = 30_000;
 const NOTE_EVERY_MS = 5_000;
 
 export async function waitForService(
@@ -98,6 +100,7 @@ export async function waitForService(
       ? `${NATS_MONITOR_URL}/${needsRoute ? 'routez' : 'healthz'}`
       : readinessUrlOf(clusterDir, machine.name);
   const parse = needsRoute ? parseRoutes : parseReadiness;
+  const stallMs = needsRoute ? ROUTE_STALL_MS : STALL_MS;
   const script = `${httpGetCommand(url)} | report probe
 systemctl is-active --quiet ${quote(unit)} || { echo Its log ends with:; ${logOf(quote(unit))}; } | report failure
 `;
@@ -120,7 +123,7 @@ systemctl is-active --quiet ${quote(unit)} || { echo Its log ends with:; ${logOf
       readiness !== null && codesIn(readiness).some((it) => WORKING.includes(`${it}`));
     const nowMs = performance.now();
     if (problem !== last || isWorking) [last, changedAtMs] = [problem, nowMs];
-    if (nowMs - changedAtMs > STALL_MS || nowMs - startMs > waitLimitMs) {
+    if (nowMs - changedAtMs > stallMs || nowMs - startMs > waitLimitMs) {
       const message = `${unit} on ${labelOf(machine)} is not ready. ${problem} Run "journalctl -u ${unit}" there for details, and then repeat this command.`;
       throw unavailable('INCOMPLETE', message);
     }
