@@ -7,8 +7,8 @@
 import { spawnSync } from 'node:child_process';
 import { relative } from 'node:path';
 
-/** On a busy machine, the slowest long file takes over ten minutes, and a full campaign an hour. */
-const LIMIT_MINUTES = process.env.CAIRN_CAMPAIGN === 'full' ? 240 : 25;
+/** On a busy machine, a deployment test can take over 25 minutes, and a full campaign an hour. */
+const LIMIT_MINUTES = process.env.CAIRN_CAMPAIGN === 'full' ? 240 : 45;
 
 export default class StuckFiles {
   #timers = new Map();
