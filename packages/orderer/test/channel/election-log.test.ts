@@ -111,7 +111,7 @@ describe('the election log', () => {
     const returning = cluster.channelOf(first);
     const from = cluster.nodeId(leader.leaderName!) as MemberId;
     const to = cluster.nodeId(first) as MemberId;
-    const { term } = leader;
+    const { term } = leader.status;
     returning.receive({ type: 'heartbeat', from, to, term, commit: toIndex(0), probe: 0 });
     cluster.world.runFor(50);
     expect(said(first, /became pre-candidate at term/)).toHaveLength(1);
