@@ -112,7 +112,10 @@ async function addNatsUser(
     text.push('  Add this to authorization.users of the NATS server, and reload it:\n');
     text.push(userBlock(natsUser));
   } else {
-    const channel = access.channels?.[0] ?? cluster?.channels[0] ?? 'CHANNEL';
+    // The manual's examples use the sample channel, which may have been removed.
+    const existing = cluster?.channels ?? [];
+    const example = existing.includes('mychannel') ? 'mychannel' : (existing[0] ?? 'CHANNEL');
+    const channel = access.channels?.[0] ?? example;
     const what = access.maySubmit ? `submit -c ${channel} 'hello'` : `fetch newest -c ${channel}`;
     text.push(...factLines({ try: typedCommand(terminal, `cairn ${what} --user ${name}`) }));
     if (clusterState === 'stopped' && isLocal({ dir: clusterDir.directory }, terminal))
