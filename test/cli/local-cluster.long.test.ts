@@ -96,7 +96,8 @@ describe('a running cluster', () => {
     );
     const [channel] = status.channels;
     expect(Object.keys(channel)).toEqual([
-      ...['channel', 'channelId', 'leader', 'term', 'height', 'certifiedHeight'],
+      ...['channel', 'channelId', 'leader', 'term', 'height', 'newestTimestampMs'],
+      'certifiedHeight',
       ...['voters', 'up', 'quorum', 'members', 'verdict', 'cause', 'failuresTolerated', 'problems'],
     ]);
     expect(channel).toMatchObject({ voters: 3, up: 3, quorum: 2, problems: [] });
