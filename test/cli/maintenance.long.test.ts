@@ -143,7 +143,11 @@ test('a restored orderer handles channels that were removed or recreated since t
   await done('member', 'remove', 'orderer3', '-c', 'audit');
   await done('stop', 'orderer3');
   wipe('orderer3');
-  await done('restore', copy, 'orderer3');
+  expect(await here('restore', copy, 'orderer3')).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringMatching(/another ledger named again.*--force/s),
+  });
+  await done('restore', copy, 'orderer3', '--force');
   const started = await here('start', 'orderer3');
   expect(started, started.stderr).toMatchObject({
     exitCode: 0,
