@@ -203,6 +203,15 @@ const sections: readonly Section[] = [
         ],
       },
       {
+        file: ['orderer', 'endpoints/held-requests'],
+        limits: [
+          [
+            'HELD_REQUEST_BYTES_MAX',
+            'Maximum memory for requests that wait while a member without a quorum checks for a recovery.',
+          ],
+        ],
+      },
+      {
         file: ['client', 'limits'],
         limits: [['TIMEOUT_MS_DEFAULT', 'Default timeout of a client library call.']],
       },

@@ -32,6 +32,7 @@ import { Certifier } from './certify/certifier.ts';
 import { CatchUp } from './channel/catch-up.ts';
 import type { Channel } from './channel/channel.ts';
 import { TurnScheduler } from './channel/turn-scheduler.ts';
+import { HELD_REQUEST_BYTES_MAX } from './endpoints/held-requests.ts';
 import { Operators } from './endpoints/operators.ts';
 import { serveOrderer } from './endpoints/orderer-endpoints.ts';
 import { RaftStatusPublisher } from './endpoints/raft-status-publisher.ts';
@@ -290,6 +291,7 @@ export class Orderer {
         streams: new SoftQuota(this.#options.limits.deliverStreamsMax),
         unacknowledged: new SoftQuota(Number.POSITIVE_INFINITY),
         keyPages: new SoftQuota(OPEN_KEY_PAGES_MAX),
+        heldBytes: new SoftQuota(HELD_REQUEST_BYTES_MAX),
         diskOutlook: () => this.diskOutlook,
         isUnheard: (channel) => this.#health.isUnheard(channel),
         healthOf: (channel) => this.#health.read(channel)?.health,

@@ -1,6 +1,6 @@
 /** Scenarios in which members without a recovery compete with members that know of it. */
 import { utf8 } from '@cairn/ledger';
-import { jsonIn, RECOVERY_TERM_INCREMENT, type RecoverReply } from '@cairn/transport';
+import { headerNames, jsonIn, RECOVERY_TERM_INCREMENT, type RecoverReply } from '@cairn/transport';
 import { subjects } from '../world/cluster.ts';
 import { CHANNEL, dropping, type Harness } from './harness.ts';
 import type { Scenario } from './scenario.ts';
@@ -12,6 +12,10 @@ const SURVIVOR = 'orderer3';
 function loseMajority(harness: Harness): void {
   harness.begin();
   harness.crash(...OLD);
+  recoverOnSurvivor(harness);
+}
+
+function recoverOnSurvivor(harness: Harness): void {
   harness.run(5_000);
   harness.stopOracles();
   const bus = harness.cluster.connectClient('administrator');
@@ -29,7 +33,67 @@ function loseMajority(harness: Harness): void {
   harness.run(500);
 }
 
+/** Recovers the channel without the transaction `lost`, after `vanish` has taken its leader away. */
+function loseRunningLeader(harness: Harness, vanish: () => void): void {
+  harness.allowedErrors.add('CHANNEL_FORKED');
+  harness.begin();
+  harness.crash(SURVIVOR);
+  harness.committed('lost', 'orderer1');
+  harness.run(500);
+  vanish();
+  harness.crash('orderer2');
+  harness.start(SURVIVOR);
+  recoverOnSurvivor(harness);
+}
+
+/** Asks the former leader about `lost` at the moment when `reappear` brings it back. */
+function checkFormerLeader(harness: Harness, reappear: () => void): void {
+  const statuses: number[] = [];
+  const options = { timeoutMs: 5_000, headers: { [headerNames.detour]: 'true' } };
+  const bus = harness.cluster.connectClient('reader');
+  const subject = subjects.fetchFrom(CHANNEL, 'orderer1');
+  bus.request(subject, utf8('transaction lost'), options, (outcome) => {
+    if (outcome.kind === 'reply') statuses.push(Object(jsonIn(outcome.message)).status);
+  });
+  const resubmission = harness.submit('lost', 'orderer1');
+  reappear();
+  harness.until('the former leader replies', () => statuses.length > 0 && !!resubmission.reply);
+  harness.check(statuses[0] !== 200, 'it does not confirm the abandoned transaction');
+  harness.check(resubmission.reply?.status !== 200, 'it does not repeat the abandoned receipt');
+}
+
 export const recoveryScenarios: readonly Scenario[] = [
+  {
+    key: 'paused former leader',
+    name: 'a leader that was paused during a recovery confirms nothing when it resumes',
+    play(harness) {
+      const leader = harness.node('orderer1');
+      loseRunningLeader(harness, () => {
+        // This acknowledgement arrives during the pause, and later looks like a sign of a quorum.
+        harness.stall('orderer2', 300);
+        harness.submit('pending', 'orderer1');
+        harness.run(100);
+        leader.pause();
+        harness.run(500);
+      });
+      checkFormerLeader(harness, () => {
+        harness.run(100);
+        leader.resume();
+      });
+    },
+  },
+  {
+    key: 'cut-off former leader',
+    name: 'a leader that was cut off during a recovery confirms nothing when its network returns',
+    play(harness) {
+      const { network } = harness.cluster;
+      loseRunningLeader(harness, () => {
+        network.setCut('orderer1', SURVIVOR, true);
+        network.setCut(SURVIVOR, 'orderer1', true);
+      });
+      checkFormerLeader(harness, () => harness.pass());
+    },
+  },
   {
     key: 'old candidate',
     name: 'a copy that waits for a recovery does not vote for a member that lacks it',

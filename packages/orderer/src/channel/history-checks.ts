@@ -5,8 +5,9 @@
  * The histories come from ordinary `fetch` requests. Raft cannot deliver them, because two histories
  * can give one node id to different orderers, and each side then drops the other's frames.
  *
- * A member is checked when the channel starts, when its frames look foreign (`suspect`), and
- * periodically unless Raft shows that it is in step with this orderer (`peers/history-polls.ts`).
+ * A member is checked when the channel starts, when its frames look foreign (`suspect`), before a
+ * copy that was cut off answers (`endpoints/held-requests.ts`), and periodically unless Raft shows
+ * that it is in step with this orderer (`peers/history-polls.ts`).
  */
 import { type Block, type ConfigAt, equalBytes, type Hash } from '@cairn/ledger';
 import { type Cancellable, getOrCreate } from '@cairn/platform';
@@ -19,14 +20,17 @@ import {
   type MemberHistory,
   readHistory,
 } from '../blocks/member-history.ts';
+import { assert } from '../errors.ts';
 import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 
 /** The minimum interval between two checks of a member, unless it claims a higher rank. */
 const CHECK_INTERVAL_MS = 500;
 /** A failover ends sooner, and so causes no checks. */
 const LEADERLESS_MS_MIN = 1_000;
-/** Forged blocks can make a walk very long, so a start waits no longer than this for one. */
-const START_ELECTIONS_MAX = 10;
+/** Forged blocks can make a walk very long, so `checkAll` waits no longer than this for one. */
+const WALK_ELECTIONS_MAX = 10;
+/** A request that fails later than this has timed out. NATS reports an absent member at once. */
+const SILENT_MS_MIN = 1_000;
 /** This limit exceeds the number of members. It bounds memory if frames arrive under many names. */
 const CHECKED_NAMES_MAX = 64;
 
@@ -37,8 +41,12 @@ interface Check {
   claimedRank: number;
   /** The latest history that was read, and the hash of its latest config block. */
   cached: { readonly hash: Hash; readonly history: MemberHistory } | null;
-  /** Set while the channel's start waits for this member. */
+  /** Counts the requests, so that the failure of an earlier one does not end a later one. */
+  requests: number;
+  /** Set while `checkAll` waits for this member. */
   isAwaited: boolean;
+  /** Set if the latest check timed out. */
+  isSilent: boolean;
   hasReportedInvalid: boolean;
 }
 
@@ -72,8 +80,9 @@ export class HistoryChecks {
   readonly #checks = new Map<string, Check>();
   /** The committed configurations, oldest first. */
   readonly #configs: ConfigAt[];
-  #onStarted: ((hasTimedOut: boolean) => void) | null = null;
-  #startTimer: Cancellable | null = null;
+  #onAllChecked: ((hasTimedOut: boolean) => void) | null = null;
+  #timer: Cancellable | null = null;
+  #silenceTimer: Cancellable | null = null;
   #isClosed = false;
 
   constructor(channel: HistoryRecord, onChecked: (member: CheckedMember) => void) {
@@ -91,11 +100,7 @@ export class HistoryChecks {
     return this.#configs.find((config) => config.number > number)?.number;
   }
 
-  /**
-   * Checks every member, and then calls `done`. A member that can take part in the channel replies
-   * within an election timeout, so a silent one delays the start by no more than that. `done` is told
-   * whether the start had to give up on one.
-   */
+  /** Like `checkAll`, for the start of the channel. */
   start(done: (hasTimedOut: boolean) => void): void {
     const { log, orderer } = this.#channel;
     // A new channel must not wait for its members, which may still be storing block 0. An invited
@@ -104,43 +109,73 @@ export class HistoryChecks {
     const names = isNew ? [] : this.#otherNames;
     if (names.length === 0) return done(false);
     // An orderer opens all of its channels in one pass, which must not count against the timeouts.
-    this.#setStartTimer(0, () => {
-      this.#onStarted = done;
-      this.#waitForMembers(1);
-      for (const name of names) this.#checkOf(name).isAwaited = true;
-      for (const name of names) this.check(name);
-    });
+    this.#timer = this.#after(0, () => this.checkAll(done));
+  }
+
+  /**
+   * Checks every member, and then calls `done`, which is told whether it had to give up on one. A
+   * member that can take part in the channel replies within an election timeout, so the wait is no
+   * longer than that. One that was already silent gets only a tick, so that it cannot delay every read.
+   */
+  checkAll(done: (hasTimedOut: boolean) => void): void {
+    assert(this.#onAllChecked === null, 'only one caller may wait for the checks');
+    const names = this.#otherNames;
+    if (names.length === 0) return done(false);
+    this.#onAllChecked = done;
+    this.#waitForMembers(1);
+    const checks = names.map((name) => this.#checkOf(name));
+    for (const check of checks) {
+      check.isAwaited = true;
+      // A request that is already under way may have been lost while the network was down.
+      if (check.stage === 'requested') check.stage = 'idle';
+    }
+    if (checks.some(({ isSilent }) => isSilent)) this.#waitForSilentMembers(checks);
+    for (const name of names) this.check(name);
   }
 
   #waitForMembers(elections: number): void {
-    this.#setStartTimer(this.#channel.peers.electionTimeoutMs, () => {
+    this.#timer = this.#after(this.#channel.peers.electionTimeoutMs, () => {
       this.#waitForMembers(elections + 1);
-      for (const check of this.#checks.values())
-        check.isAwaited &&= check.stage === 'walking' && elections < START_ELECTIONS_MAX;
-      this.#endStartIfDue(true);
+      for (const check of this.#checks.values()) {
+        check.isSilent ||= check.isAwaited && check.stage === 'requested';
+        check.isAwaited &&= check.stage === 'walking' && elections < WALK_ELECTIONS_MAX;
+      }
+      this.#endWaitIfDue(true);
     });
   }
 
-  #setStartTimer(delayMs: number, work: () => void): void {
-    this.#startTimer = this.#channel.clock.after(delayMs, () => this.#run(work));
+  #waitForSilentMembers(checks: readonly Check[]): void {
+    this.#silenceTimer = this.#after(this.#channel.log.config.raft.tickMs, () => {
+      for (const check of checks) check.isAwaited &&= !check.isSilent;
+      this.#endWaitIfDue(true);
+    });
+  }
+
+  #after(delayMs: number, work: () => void): Cancellable {
+    return this.#channel.clock.after(delayMs, () => this.#run(work));
   }
 
   #run(work: () => void): void {
     if (!this.#isClosed) this.#channel.host.runOrFail(work);
   }
 
-  #endStartIfDue(hasTimedOut = false): void {
-    const done = this.#onStarted;
+  #endWaitIfDue(hasTimedOut = false): void {
+    const done = this.#onAllChecked;
     if (done === null || [...this.#checks.values()].some(({ isAwaited }) => isAwaited)) return;
-    this.#onStarted = null;
-    this.#startTimer?.cancel();
+    this.#onAllChecked = null;
+    this.#cancelTimers();
     done(hasTimedOut);
+  }
+
+  #cancelTimers(): void {
+    this.#timer?.cancel();
+    this.#silenceTimer?.cancel();
   }
 
   /** Ignores all replies from now on, because the channel's store is about to be closed. */
   close(): void {
     this.#isClosed = true;
-    this.#startTimer?.cancel();
+    this.#cancelTimers();
   }
 
   /** The members that may have a different history, because Raft hears nothing from them. */
@@ -184,10 +219,12 @@ export class HistoryChecks {
 
   /** Reads a member's history, unless that is under way. Calls `onReply` if the member responds. */
   check(name: string, onReply?: () => void): void {
+    const { clock } = this.#channel;
     const check = this.#checkOf(name);
     if (check.stage !== 'idle' || this.#isClosed) return;
+    const request = ++check.requests;
     check.stage = 'requested';
-    check.startedAtMs = this.#channel.clock.monotonicMs();
+    check.startedAtMs = clock.monotonicMs();
     const source = this.#sourceOf(name);
     const end = (result: HistoryResult): void => {
       check.stage = 'idle';
@@ -196,9 +233,12 @@ export class HistoryChecks {
       const { claimedRank } = check;
       const history = typeof result === 'string' ? null : this.#withoutApplied(result);
       if (history !== null) this.#onChecked({ name, history, claimedRank, source });
-      this.#endStartIfDue();
+      this.#endWaitIfDue();
     };
     fetchWalkedBlock(source, 'config', (latest) => {
+      // A reply to any of the open requests will do, but only the latest can show that there is none.
+      if (check.stage !== 'requested' || (latest === null && request !== check.requests)) return;
+      check.isSilent = latest === null && clock.monotonicMs() - check.startedAtMs >= SILENT_MS_MIN;
       if (latest === null) return end('unavailable');
       onReply?.();
       const { cached } = check;
@@ -265,6 +305,8 @@ const newCheck = (): Check => ({
   startedAtMs: Number.NEGATIVE_INFINITY,
   claimedRank: 0,
   cached: null,
+  requests: 0,
   isAwaited: false,
+  isSilent: false,
   hasReportedInvalid: false,
 });

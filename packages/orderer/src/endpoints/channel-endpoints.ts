@@ -10,6 +10,8 @@
  * - An orderer that is not in the applied configuration leaves the shared queue groups, because it
  *   receives no new blocks. It still serves its existing blocks when addressed by name. The same
  *   applies while its copy is fenced (`channel/recovery-fence.ts`).
+ * - An orderer that may have missed a recovery checks the other members before it answers for the
+ *   channel (`held-requests.ts`). Requests for its own copy never wait, because the checks use them.
  * - A request for a different channel id is rejected before anything is read or ordered. A channel
  *   can be removed and re-created under the same name, so clients that know the channel id include
  *   it.
@@ -41,6 +43,7 @@ import { FENCED_MESSAGE, respondRejection } from '../requests/replies.ts';
 import type { RequestKind } from '../resources/request-slices.ts';
 import { countReason, type ReadKind } from '../telemetry.ts';
 import { handleConfigure } from './configure.ts';
+import { HeldRequests } from './held-requests.ts';
 import { handleInfo, handleInfoHere } from './info.ts';
 import { readBatch, readSubmit } from './submit.ts';
 
@@ -57,9 +60,18 @@ const CHANNEL_ID = /^[0-9a-f]{64}$/;
 
 type Handle = ServiceEndpoint['handle'];
 
+/** Returns whether a request is about the channel, rather than about this orderer's copy. */
+type IsForChannel = (request: ServiceRequest) => boolean;
+
+const always: IsForChannel = () => true;
+
+/** A client that takes this orderer for the leader wants the channel's answer. */
+const isDetour: IsForChannel = (request) => request.header(headerNames.detour) !== undefined;
+
 export class ChannelEndpoints {
   readonly #context: EndpointContext;
   readonly #deliver: DeliverEndpoint;
+  readonly #held: HeldRequests;
   #isShared: boolean;
   #hasLeft = false;
   #readers: Subscription | null;
@@ -69,6 +81,7 @@ export class ChannelEndpoints {
     const reads = new LinearizableReads(services);
     this.#context = { ...services, queryLeader: reads.query.bind(reads) };
     this.#deliver = new DeliverEndpoint(this.#context);
+    this.#held = new HeldRequests(services);
     this.#isShared = this.#shouldShare;
     this.#readers = this.#serveReaders();
   }
@@ -81,6 +94,7 @@ export class ChannelEndpoints {
   #receive<Request extends ServiceRequest>(
     request: Request,
     kind: RequestKind,
+    isForChannel: IsForChannel,
     handle: (request: Request) => void,
     countRejection: (code: SubmissionCode) => void = () => {},
   ): void {
@@ -92,19 +106,45 @@ export class ChannelEndpoints {
           respondRejection(request, channel.identity, ignored.code, { message: ignored.message });
         } else if (this.#isForThisLedger(request, countRejection)) handle(request);
       });
-    if (slices.run(senderOf(request), kind, request.payload, work)) return;
+    const run = (): void => {
+      if (!slices.run(senderOf(request), kind, request.payload, work))
+        this.#throttle(request, countRejection);
+    };
+    if (!this.#held.isHolding || !isForChannel(request)) run();
+    else if (!this.#held.hold(request, run)) this.#throttle(request, countRejection);
+  }
+
+  #throttle(request: ServiceRequest, countRejection: (code: SubmissionCode) => void): void {
+    const { channel, slices } = this.#context;
     countRejection('THROTTLED');
     if (slices.maySendRejection()) respondRejection(request, channel.identity, 'THROTTLED');
     else if (request instanceof ReadRequest) request.countResult(429);
   }
 
-  #handler(handle: Handle): Handle {
-    return (request) => this.#receive(request, 'read', handle);
+  /** A fenced copy can be inspected by name, but does not answer for the channel. */
+  #receiveRead<Request extends ServiceRequest>(
+    request: Request,
+    isForChannel: IsForChannel,
+    handle: (request: Request) => void,
+  ): void {
+    const { fence, identity } = this.#context.channel;
+    this.#receive(request, 'read', isForChannel, () => {
+      if (!fence.isHeld || !isForChannel(request)) handle(request);
+      else respondRejection(request, identity, 'NO_ANSWER', { message: FENCED_MESSAGE });
+    });
   }
 
-  #readHandler(kind: ReadKind, handle: (request: ReadRequest) => void): Handle {
+  #handler(isForChannel: IsForChannel, handle: Handle): Handle {
+    return (request) => this.#receiveRead(request, isForChannel, handle);
+  }
+
+  #readHandler(
+    kind: ReadKind,
+    isForChannel: IsForChannel,
+    handle: (request: ReadRequest) => void,
+  ): Handle {
     return (request) =>
-      this.#receive(new ReadRequest(request, kind, this.#context), 'read', handle);
+      this.#receiveRead(new ReadRequest(request, kind, this.#context), isForChannel, handle);
   }
 
   /** Rejects the request and returns false if it specifies a different channel id. */
@@ -138,10 +178,12 @@ export class ChannelEndpoints {
       respondRejection(request, channel.identity, 'INTERNAL');
     };
     const countRejection = (code: SubmissionCode) => countReason(channel.counters.rejected, code);
+    // Any other member rejects a submission at once.
+    const isLeader = () => channel.isLeader;
     return {
       // `read` rejects oversized requests itself, with a message that includes the limit.
       payloadBytesMax: Number.POSITIVE_INFINITY,
-      handle: (request) => this.#receive(request, 'submission', handle, countRejection),
+      handle: (request) => this.#receive(request, 'submission', isLeader, handle, countRejection),
     };
   }
 
@@ -171,14 +213,16 @@ export class ChannelEndpoints {
    */
   #sharedEndpoints(subjects: Subjects): ServiceEndpoint[] {
     const { name } = this.#context.channel;
-    const fetch = this.#readHandler('fetch', (request) =>
+    const fetch = this.#readHandler('fetch', always, (request) =>
       handleFetch(this.#context, request, () => this.#reasonToRedirect),
     );
-    const transaction = this.#readHandler('fetch', (request) =>
+    const transaction = this.#readHandler('fetch', always, (request) =>
       handleTransaction(this.#context, request),
     );
-    const deliver = this.#readHandler('deliver', (request) => this.#deliver.handle(request));
-    const info = this.#handler((request) => handleInfo(this.#context, request));
+    const deliver = this.#readHandler('deliver', always, (request) =>
+      this.#deliver.handle(request),
+    );
+    const info = this.#handler(always, (request) => handleInfo(this.#context, request));
     return [
       { name: 'fetch', subject: subjects.fetch(name), handle: fetch },
       { name: 'info', subject: subjects.info(name), handle: info },
@@ -190,12 +234,10 @@ export class ChannelEndpoints {
   #ownEndpoints(subjects: Subjects): ServiceEndpoint[] {
     const { channel, ordererName } = this.#context;
     const { name } = channel;
-    const fetch = this.#readHandler('fetch', (request) => {
-      if (this.#admitsByName(request)) handleFetch(this.#context, request, null);
-    });
-    const info = this.#handler((request) => {
-      if (this.#admitsByName(request)) handleInfoHere(this.#context, request);
-    });
+    const fetch = this.#readHandler('fetch', isDetour, (request) =>
+      handleFetch(this.#context, request, null),
+    );
+    const info = this.#handler(isDetour, (request) => handleInfoHere(this.#context, request));
     const [submit, batch] = [this.#submission(readSubmit), this.#submission(readBatch)];
     return [
       { name: 'fetch-here', subject: subjects.fetchFrom(name, ordererName), handle: fetch },
@@ -205,17 +247,6 @@ export class ChannelEndpoints {
     ];
   }
 
-  /**
-   * A fenced copy can be inspected by name. A client that takes it for the leader wants the channel's
-   * answer instead, so its request is rejected.
-   */
-  #admitsByName(request: ServiceRequest): boolean {
-    const { fence, identity } = this.#context.channel;
-    if (!fence.isHeld || request.header(headerNames.detour) === undefined) return true;
-    respondRejection(request, identity, 'NO_ANSWER', { message: FENCED_MESSAGE });
-    return false;
-  }
-
   #leaderEndpoints(subjects: Subjects): ServiceEndpoint[] {
     const { channel } = this.#context;
     const { name } = channel;
@@ -223,7 +254,8 @@ export class ChannelEndpoints {
       name: 'configure',
       subject: subjects.configure(name),
       payloadBytesMax: CONFIGURE_BYTES_MAX,
-      handle: this.#handler((request) => handleConfigure(channel, request)),
+      handle: (request) =>
+        this.#receive(request, 'read', always, () => handleConfigure(channel, request)),
     };
     return [
       // Only administrators use `configure`, and they do not use per-user subjects.
@@ -310,6 +342,7 @@ export class ChannelEndpoints {
 
   close(): void {
     this.setLeading(false);
+    this.#held.close();
     this.#deliver.close();
     this.#readers?.close();
     this.#readers = null;

@@ -39,6 +39,8 @@ export interface EndpointServices {
   readonly unacknowledged: SoftQuota;
   /** The limit on unfinished pages of key versions across all channels. */
   readonly keyPages: SoftQuota;
+  /** The limit on the memory of requests that wait for history checks, across all channels. */
+  readonly heldBytes: SoftQuota;
   readonly diskOutlook: () => DiskOutlook;
   readonly healthOf: (channel: Channel) => ChannelHealth | undefined;
   /** Whether the channel's leader seems to receive nothing from this orderer. */

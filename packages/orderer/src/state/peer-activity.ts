@@ -6,7 +6,8 @@
  * Raft resets its own activity flags at every quorum check, so every member briefly looks inactive
  * afterwards. The sliding window used here has no such gap.
  */
-import type { MemberId, Message, RaftCore } from '@cairn/raft';
+import { votersOf } from '@cairn/ledger';
+import { type MemberId, type Message, majorityOf, type RaftCore } from '@cairn/raft';
 import type { ChainLog } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
@@ -31,6 +32,8 @@ export interface RaftGroup {
 const TRACKED_MEMBERS_MAX = 64;
 /** Work is stalled after this many election timeouts without progress, and at least as many seconds. */
 const STALL_ELECTIONS = 5;
+/** A recovery needs a silence at least this long, because it waits until `isReachable` is false. */
+const CUT_OFF_ELECTIONS = 3;
 
 export class PeerActivity {
   readonly #channel: RaftGroup;
@@ -44,10 +47,14 @@ export class PeerActivity {
   readonly #acknowledgedAtMs: number[] = [];
 
   readonly #commits: CommitHistory;
+  /** When this orderer last heard from the leader or from a quorum. */
+  #inContactAtMs: number;
+  #wasCutOff = false;
 
   constructor(channel: RaftGroup) {
     this.#channel = channel;
     this.#commits = new CommitHistory(channel.raft.commit);
+    this.#inContactAtMs = channel.clock.monotonicMs();
   }
 
   /** Call this whenever Raft may have advanced the commit index. */
@@ -61,11 +68,41 @@ export class PeerActivity {
   }
 
   received(member: MemberId, nowMs: number): void {
+    // After a pause, old messages arrive first, and must not hide it.
+    this.#wasCutOff ||= this.#isCutOff(nowMs);
     let at = this.#members.indexOf(member);
     if (at < 0 && this.#members.length === TRACKED_MEMBERS_MAX) this.#members.length = 0;
     if (at < 0) at = this.#members.push(member) - 1;
     if (!this.isActive(member)) this.#acknowledgedAtMs[at] = nowMs;
     this.#activeAtMs[at] = nowMs;
+    // The limit keeps the count of the voters off the path of most messages.
+    const isDue = nowMs - this.#inContactAtMs > this.#channel.log.config.raft.tickMs;
+    if (isDue && (member === this.#channel.raft.leader || this.#isQuorumActive))
+      this.#inContactAtMs = nowMs;
+  }
+
+  get #isQuorumActive(): boolean {
+    const voters = votersOf(this.#channel.log.config);
+    const active = voters.filter(({ id }) => this.isActive(id as MemberId));
+    return active.length >= majorityOf(voters.length);
+  }
+
+  /** A sole voter receives nothing, but is a quorum by itself. */
+  #isCutOff(nowMs: number): boolean {
+    const isSilent = nowMs - this.#inContactAtMs > CUT_OFF_ELECTIONS * this.electionTimeoutMs;
+    return isSilent && !this.#isQuorumActive;
+  }
+
+  /**
+   * Whether this orderer has been without a quorum for long enough to miss a recovery, either now or
+   * at any time since `forgetCutOff`.
+   */
+  get hasBeenCutOff(): boolean {
+    return this.#wasCutOff || this.#isCutOff(this.#channel.clock.monotonicMs());
+  }
+
+  forgetCutOff(): void {
+    this.#wasCutOff = false;
   }
 
   receivedMessage(message: Message, nowMs: number): void {

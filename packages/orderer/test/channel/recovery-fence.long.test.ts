@@ -15,7 +15,7 @@ import { nodeCrypto } from '@cairn/platform';
 import { headerNames, RECOVERY_TERM_INCREMENT } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { nextBlock } from '../../src/blocks/next-block.ts';
-import { type MemoryCluster, subjects } from '../support/memory-cluster.ts';
+import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
 import {
   A,
   B,
@@ -294,6 +294,90 @@ describe.each([15, 16, 17])('a member that the recovered side never contacts (se
     cluster.world.runFor(4_000);
     expect(cluster.channelOf(B).fence.isFenced).toBe(true);
   });
+});
+
+describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
+  const fetchBlock = (cluster: MemoryCluster, number: number) =>
+    cluster.request(subjects.fetchFrom(CHANNEL, A), `${number}`, { [headerNames.detour]: 'true' });
+
+  function timeRead(cluster: MemoryCluster): number {
+    const startMs = cluster.world.nowMs;
+    expect(cluster.call(subjects.fetch(CHANNEL), '1').status).toBe(200);
+    return cluster.world.nowMs - startMs;
+  }
+
+  /** A and B are each cut off, with the transaction `lost` in block 2. */
+  function cutOffAndRecovered(): MemoryCluster {
+    const cluster = startCluster({ seed });
+    isolate(cluster, SURVIVOR);
+    submit(cluster, 'lost', A);
+    cluster.world.runFor(1_000);
+    cluster.isCut = (from, to) => from !== to && ![from, to].includes('client');
+    recoverOn(cluster, SURVIVOR);
+    return cluster;
+  }
+
+  test.each([0, 40])('confirms nothing once its network returns, %i ms away', (delayMs) => {
+    const cluster = cutOffAndRecovered();
+    cluster.delayMsOf = ({ from, to }) => ([from, to].includes(SURVIVOR) ? delayMs : 0);
+    heal(cluster);
+    const block = fetchBlock(cluster, 2);
+    const lookups = Array.from({ length: 20 }, () =>
+      cluster.request(subjects.transaction(CHANNEL), 'lost'),
+    );
+    cluster.world.runFor(2_000);
+    expect(block.json.error.code).toBe('NO_ANSWER');
+    const outcomes = lookups.map(({ json }) => json.state ?? json.error.code);
+    expect(new Set(outcomes)).toEqual(new Set(['NO_ANSWER', 'unknown']));
+  });
+
+  test('does not release a read with checks that began before it', () => {
+    const cluster = cutOffAndRecovered();
+    const early = fetchBlock(cluster, 2);
+    cluster.world.runFor(95);
+    heal(cluster);
+    const late = fetchBlock(cluster, 2);
+    cluster.world.runFor(1_000);
+    expect([early.done, late.json.error.code]).toEqual([true, 'NO_ANSWER']);
+  });
+
+  test('serves reads promptly while the other members are down', () => {
+    const cluster = startCluster({ seed });
+    for (const name of [B, SURVIVOR]) cluster.kill(name);
+    cluster.world.runFor(5_000);
+    expect(timeRead(cluster)).toBeLessThan(10);
+  });
+
+  test('delays a read by one tick while the other members are silent', () => {
+    const cluster = startCluster({ seed });
+    isolate(cluster, A);
+    cluster.world.runFor(6_000);
+    for (let round = 0; round < 30; round++)
+      expect(timeRead(cluster)).toBeLessThan(cluster.channelOf(A).config.raft.tickMs + 10);
+  });
+
+  test('stops checking once it has a quorum again', () => {
+    const cluster = startCluster({ seed });
+    for (const name of [B, SURVIVOR]) cluster.kill(name);
+    cluster.world.runFor(5_000);
+    cluster.start(B);
+    cluster.awaitLeader();
+    const { peers } = cluster.channelOf(A);
+    expect(peers.hasBeenCutOff).toBe(true);
+    const read = fetchBlock(cluster, 1);
+    cluster.world.runFor(60_000);
+    expect([read.status, peers.hasBeenCutOff]).toEqual([200, false]);
+  });
+});
+
+test('no member counts as cut off in an idle channel, or after a failover', () => {
+  const cluster = new MemoryCluster({ seed: 22, orderers: 5 });
+  cluster.start();
+  cluster.world.runFor(60_000);
+  cluster.kill(cluster.awaitLeader());
+  cluster.world.runFor(60_000);
+  const cutOff = cluster.alive.filter(({ name }) => cluster.channelOf(name).peers.hasBeenCutOff);
+  expect(cutOff).toEqual([]);
 });
 
 test('a forked copy serves the config block that it applied just before it stopped', () => {

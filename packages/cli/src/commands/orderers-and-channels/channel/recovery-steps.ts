@@ -52,8 +52,7 @@ function memberSteps(recoveries: readonly Recovery[], { clusterDir, terminal }: 
   const own = others.filter(({ isForeign }) => !isForeign);
   const foreign = others.filter(({ isForeign }) => isForeign);
   const namesIn = (some: typeof others) => [...new Set(some.map(({ name }) => name))].join(', ');
-  const effect =
-    'The command saves any abandoned blocks, and waits until the member has rejoined. If an orderer is still running but cut off, stop it before its network returns, or it serves its old blocks for a few seconds.';
+  const effect = 'The command saves any abandoned blocks, and waits until the member has rejoined.';
   const replacement = hasMachines(clusterDir)
     ? `If machines are permanently lost, name their orderers in ${quotedCommand(terminal, 'cairn orderer replace A,B')} instead.`
     : 'Replace a machine that is permanently lost.';
