@@ -215,6 +215,7 @@ test('the channel keeps working during a rolling upgrade of the Cairn orderers',
     await cluster.stop(name);
     expect(await pay()).toMatchObject(accepted);
     await cluster.start(name);
+    await until(`${name} is ready`, async () => (await cluster.readiness(name))?.ready, 60_000);
   }
 });
 
