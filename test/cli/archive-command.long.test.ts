@@ -319,8 +319,10 @@ test('an archiver waits while the file system of its directory is not mounted', 
   const [mounted, away] = [join(folder.path, 'archive'), join(folder.path, 'away')];
   const stop = new AbortController();
   const words = ['archive', '-c', 'mychannel', '--to', mounted, '--server', nats.url];
-  const ended = cairnHere(words, { signal: stop.signal });
-  await until('the first blocks are there', () => existsSync(at('checkpoint')) || null);
+  const stdout: string[] = [];
+  const ended = cairnHere(words, { signal: stop.signal, stdout });
+  // The checkpoint appears earlier, while the archiver still has to sync its directory.
+  await until('the first round has ended', () => stdout.join('').includes('archiving new blocks'));
   renameSync(mounted, away);
   mkdirSync(mounted);
   channel.grow(300);

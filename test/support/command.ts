@@ -72,6 +72,8 @@ export interface CallOptions {
   readonly signal?: AbortSignal;
   /** Without a `signal`, interrupts the command once it has written this text to stderr. */
   readonly interruptAfter?: string;
+  /** Receives each write to stdout while the command is running. */
+  readonly stdout?: string[];
 }
 
 /** Runs the CLI in this process, with the same arguments and result as `cairn`. */
@@ -79,10 +81,9 @@ export async function cairnHere(
   words: readonly string[],
   options: CallOptions = {},
 ): Promise<CommandResult> {
-  const { environment = {}, interruptAfter } = options;
+  const { environment = {}, interruptAfter, stdout = [] } = options;
   const interruption = new AbortController();
   const { signal = interruption.signal } = options;
-  const stdout: string[] = [];
   const stderr: string[] = [];
   const keep = (kept: string[]) => ({
     isTTY: false,
