@@ -86,7 +86,7 @@ const advice: Readonly<
   Partial<Record<StateName, { says: RegExp; owner?: string; act?: (it: Deployment) => unknown }>>
 > = {
   'a stale member answers first': {
-    says: /orderer3 is running but not participating.*NATS/,
+    says: /receives nothing from orderer3.*Repair the route/,
     act: (it) => Object.assign(it.host, { delayMs: () => 1 }),
   },
   'a minority is down': {
@@ -128,6 +128,8 @@ describe.each(Object.keys(states) as StateName[])('%s:', (state) => {
   test('the advice of status and doctor restores a healthy channel', async () => {
     const it = await Deployment.start(states[state].layout ?? 'oneOwner');
     await enterState(it, state);
+    // The diagnosis of a silent member changes once its silence has lasted long enough.
+    it.wait(10_000);
     const { says = /^$/, owner, act } = advice[state] ?? {};
     const [text, check] = [await diagnose(it), watchLedgers(it)];
     expect(text).toMatch(says);
