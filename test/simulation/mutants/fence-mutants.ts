@@ -27,8 +27,8 @@ export const fenceMutants: readonly Mutant[] = [
     name: 'fence not awaited at a start',
     does: 'an orderer serves the channel after a start without checking the other members',
     file: 'packages/orderer/src/channel/history-checks.ts',
-    find: 'if (names.length === 0) return done(false);',
-    replace: 'if (names.length >= 0) return done(false);',
+    find: 'if (isNew || this.#otherNames.length === 0) return done(false);',
+    replace: 'if (isNew || this.#otherNames.length >= 0) return done(false);',
   },
   {
     ...common,

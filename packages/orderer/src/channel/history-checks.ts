@@ -106,8 +106,7 @@ export class HistoryChecks {
     // A new channel must not wait for its members, which may still be storing block 0. An invited
     // copy also has only that block, but is not listed in it.
     const isNew = !log.hasBegun && ownNodeIn(log.config, orderer) !== null;
-    const names = isNew ? [] : this.#otherNames;
-    if (names.length === 0) return done(false);
+    if (isNew || this.#otherNames.length === 0) return done(false);
     // An orderer opens all of its channels in one pass, which must not count against the timeouts.
     this.#timer = this.#after(0, () => this.checkAll(done));
   }
