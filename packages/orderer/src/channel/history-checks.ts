@@ -29,8 +29,6 @@ const CHECK_INTERVAL_MS = 500;
 const LEADERLESS_MS_MIN = 1_000;
 /** Forged blocks can make a walk very long, so `checkAll` waits no longer than this for one. */
 const WALK_ELECTIONS_MAX = 10;
-/** A request that fails later than this has timed out. NATS reports an absent member at once. */
-const SILENT_MS_MIN = 1_000;
 /** This limit exceeds the number of members. It bounds memory if frames arrive under many names. */
 const CHECKED_NAMES_MAX = 64;
 
@@ -45,8 +43,6 @@ interface Check {
   requests: number;
   /** Set while `checkAll` waits for this member. */
   isAwaited: boolean;
-  /** Set if the latest check timed out. */
-  isSilent: boolean;
   hasReportedInvalid: boolean;
 }
 
@@ -82,7 +78,6 @@ export class HistoryChecks {
   readonly #configs: ConfigAt[];
   #onAllChecked: ((hasTimedOut: boolean) => void) | null = null;
   #timer: Cancellable | null = null;
-  #silenceTimer: Cancellable | null = null;
   #isClosed = false;
 
   constructor(channel: HistoryRecord, onChecked: (member: CheckedMember) => void) {
@@ -114,7 +109,7 @@ export class HistoryChecks {
   /**
    * Checks every member, and then calls `done`, which is told whether it had to give up on one. A
    * member that can take part in the channel replies within an election timeout, so the wait is no
-   * longer than that. One that was already silent gets only a tick, so that it cannot delay every read.
+   * longer than that. It is no shorter for a member that has been silent, which may just have returned.
    */
   checkAll(done: (hasTimedOut: boolean) => void): void {
     assert(this.#onAllChecked === null, 'only one caller may wait for the checks');
@@ -122,30 +117,20 @@ export class HistoryChecks {
     if (names.length === 0) return done(false);
     this.#onAllChecked = done;
     this.#waitForMembers(1);
-    const checks = names.map((name) => this.#checkOf(name));
-    for (const check of checks) {
+    for (const name of names) {
+      const check = this.#checkOf(name);
       check.isAwaited = true;
       // A request that is already under way may have been lost while the network was down.
       if (check.stage === 'requested') check.stage = 'idle';
     }
-    if (checks.some(({ isSilent }) => isSilent)) this.#waitForSilentMembers(checks);
     for (const name of names) this.check(name);
   }
 
   #waitForMembers(elections: number): void {
     this.#timer = this.#after(this.#channel.peers.electionTimeoutMs, () => {
       this.#waitForMembers(elections + 1);
-      for (const check of this.#checks.values()) {
-        check.isSilent ||= check.isAwaited && check.stage === 'requested';
+      for (const check of this.#checks.values())
         check.isAwaited &&= check.stage === 'walking' && elections < WALK_ELECTIONS_MAX;
-      }
-      this.#endWaitIfDue(true);
-    });
-  }
-
-  #waitForSilentMembers(checks: readonly Check[]): void {
-    this.#silenceTimer = this.#after(this.#channel.log.config.raft.tickMs, () => {
-      for (const check of checks) check.isAwaited &&= !check.isSilent;
       this.#endWaitIfDue(true);
     });
   }
@@ -162,19 +147,14 @@ export class HistoryChecks {
     const done = this.#onAllChecked;
     if (done === null || [...this.#checks.values()].some(({ isAwaited }) => isAwaited)) return;
     this.#onAllChecked = null;
-    this.#cancelTimers();
-    done(hasTimedOut);
-  }
-
-  #cancelTimers(): void {
     this.#timer?.cancel();
-    this.#silenceTimer?.cancel();
+    done(hasTimedOut);
   }
 
   /** Ignores all replies from now on, because the channel's store is about to be closed. */
   close(): void {
     this.#isClosed = true;
-    this.#cancelTimers();
+    this.#timer?.cancel();
   }
 
   /** The members that may have a different history, because Raft hears nothing from them. */
@@ -237,7 +217,6 @@ export class HistoryChecks {
     fetchWalkedBlock(source, 'config', (latest) => {
       // A reply to any of the open requests will do, but only the latest can show that there is none.
       if (check.stage !== 'requested' || (latest === null && request !== check.requests)) return;
-      check.isSilent = latest === null && clock.monotonicMs() - check.startedAtMs >= SILENT_MS_MIN;
       if (latest === null) return end('unavailable');
       onReply?.();
       const { cached } = check;
@@ -306,6 +285,5 @@ const newCheck = (): Check => ({
   cached: null,
   requests: 0,
   isAwaited: false,
-  isSilent: false,
   hasReportedInvalid: false,
 });

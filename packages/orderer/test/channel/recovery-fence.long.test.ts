@@ -317,7 +317,7 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
     return cluster;
   }
 
-  test.each([0, 40])('confirms nothing once its network returns, %i ms away', (delayMs) => {
+  test.each([0, 40, 150, 450])('confirms nothing once reconnected, %i ms away', (delayMs) => {
     const cluster = cutOffAndRecovered();
     cluster.delayMsOf = ({ from, to }) => ([from, to].includes(SURVIVOR) ? delayMs : 0);
     heal(cluster);
@@ -325,7 +325,7 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
     const lookups = Array.from({ length: 20 }, () =>
       cluster.request(subjects.transaction(CHANNEL), 'lost'),
     );
-    cluster.world.runFor(2_000);
+    cluster.world.runFor(5_000);
     expect(block.json.error.code).toBe('NO_ANSWER');
     const outcomes = lookups.map(({ json }) => json.state ?? json.error.code);
     expect(new Set(outcomes)).toEqual(new Set(['NO_ANSWER', 'unknown']));
@@ -334,10 +334,10 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
   test('does not release a read with checks that began before it', () => {
     const cluster = cutOffAndRecovered();
     const early = fetchBlock(cluster, 2);
-    cluster.world.runFor(95);
+    cluster.world.runFor(cluster.channelOf(A).peers.electionTimeoutMs - 5);
     heal(cluster);
     const late = fetchBlock(cluster, 2);
-    cluster.world.runFor(1_000);
+    cluster.world.runFor(2_000);
     expect([early.done, late.json.error.code]).toEqual([true, 'NO_ANSWER']);
   });
 
@@ -348,12 +348,12 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
     expect(timeRead(cluster)).toBeLessThan(10);
   });
 
-  test('delays a read by one tick while the other members are silent', () => {
+  test('delays a read by one election timeout while the other members are silent', () => {
     const cluster = startCluster({ seed });
     isolate(cluster, A);
     cluster.world.runFor(6_000);
     for (let round = 0; round < 30; round++)
-      expect(timeRead(cluster)).toBeLessThan(cluster.channelOf(A).config.raft.tickMs + 10);
+      expect(timeRead(cluster)).toBeLessThan(cluster.channelOf(A).peers.electionTimeoutMs + 10);
   });
 
   test('stops checking once it has a quorum again', () => {
