@@ -283,6 +283,7 @@ class RecoveryMode {
 
   async #checkEnd(timeline: Timeline): Promise<void> {
     const { world } = this.#cluster;
+    this.#stopStrangers(timeline);
     const probe = this.#clients.probe();
     this.#clients.runUntil(0);
     const findProblem = () =>
@@ -299,6 +300,23 @@ class RecoveryMode {
     checkRequests([...kept, probe], chain, this.#run);
     const lost = this.#clients.acknowledged.length - kept.length;
     if (lost > 0) this.#note(CHANNEL, 'has abandoned receipts');
+  }
+
+  /**
+   * Orderers check only their channel's members. If two histories do not list each other's orderers,
+   * neither can learn of the other, so the administrator must stop the one that is to end.
+   */
+  #stopStrangers(timeline: Timeline): void {
+    const lists = (node: SimulatedNode, other: SimulatedNode) =>
+      node.channel(CHANNEL)?.config.members.some(({ name }) => name === other.name);
+    const recovered = this.#nodesOn(timeline);
+    for (const node of this.#cluster.nodes) {
+      const isKnown = recovered.some((each) => lists(node, each) || lists(each, node));
+      if (isKnown || !node.channel(CHANNEL)?.isLeader) continue;
+      this.#note(node.name, 'is stopped, because it cannot learn of the recovery');
+      // After the faults have healed, a process that exits is restarted at once.
+      node.pause();
+    }
   }
 
   #nodesOn(timeline: Timeline): SimulatedNode[] {

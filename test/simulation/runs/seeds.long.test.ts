@@ -25,6 +25,8 @@ test.each([
   { profile: 'client', seeds: [...firstSeeds(10), 1_009_355_034], seconds: 10 },
   { profile: 'health', seeds: firstSeeds(10), seconds: 10 },
   { profile: 'recovery', seeds: firstSeeds(6), seconds: 30 },
+  // In this seed, two recoveries continue on orderers that are not members of each other's history.
+  { profile: 'recovery', seeds: [1_170_002_038], seconds: 60 },
   { profile: 'liveness', seeds: firstSeeds(10), seconds: 10 },
 ])(
   '$seeds.length seeds of $profile keep every guarantee for $seconds seconds',
