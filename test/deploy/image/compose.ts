@@ -51,8 +51,12 @@ export function testCompose(build: (tag: string) => Promise<string>): void {
     `docker load --quiet --input '${await build(tag)}'
     docker tag cairn:${tag} docker.io/library/cairn:local`;
 
-  /** Deletes all containers and volumes, as the loss of the host would. */
-  const destroy = 'docker compose down --volumes --timeout 0';
+  /**
+   * Deletes all containers and volumes, as the loss of the host would. `down` keeps a volume that the
+   * Compose file no longer lists.
+   */
+  const destroy = `docker compose down --volumes --timeout 0
+    for volume in $(docker volume ls --quiet); do docker volume rm "$volume"; done`;
 
   beforeAll(async () => {
     engine = await startEngine();
@@ -114,7 +118,7 @@ export function testCompose(build: (tag: string) => Promise<string>): void {
   test("a command opens a stopped orderer's data", async () => {
     await admin.follow(
       'stop_orderer 1',
-      `docker compose run --rm --no-deps orderer1 orderer downgrade /var/lib/cairn --to ${EARLIER_RELEASE}`,
+      'docker compose run --rm --no-deps orderer1 orderer downgrade /var/lib/cairn --to 0.13',
       'start_orderer 1',
       admin.untilReady(1),
     );
