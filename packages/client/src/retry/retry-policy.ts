@@ -6,7 +6,10 @@ export interface RetryPolicy {
   readonly isWindowed: boolean;
   /** The silence after which to resend. By default, it depends on the usual latency. */
   readonly resendMs?: number;
-  /** After this time, only the leader is still tried. A reply that is in transit still counts. */
+  /**
+   * After this time, the request is repeated only to get past a member that is silent or lags. A reply
+   * that is in transit still counts.
+   */
   readonly retryForMs?: number;
   /** A normally retryable error that ends the request, unless the leader may know better. */
   readonly finalCode?: ErrorCode;

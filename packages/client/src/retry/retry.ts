@@ -390,9 +390,11 @@ class PendingRequest<T> {
 
   #mayRetryIn(pauseMs: number): boolean {
     const { policy, detour } = this.#request;
-    // One faulty member can use up all the time that the policy allows.
+    // One faulty member can use up all the time that the policy allows, also by staying silent.
     const hasAlternative =
-      detour?.route.leader != null || this.#failure?.error.code === 'NO_LEADER';
+      detour?.route.leader != null ||
+      this.#failure === null ||
+      this.#failure.error.code === 'NO_LEADER';
     const retryForMs = hasAlternative && this.#mayLeaderKnowBetter ? undefined : policy.retryForMs;
     const lastAtMs = this.#first!.atMs + (retryForMs ?? Number.POSITIVE_INFINITY);
     return this.#ports.clock.monotonicMs() + pauseMs < Math.min(lastAtMs, this.#deadline.atMs);
