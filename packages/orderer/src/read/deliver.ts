@@ -102,6 +102,9 @@ export function rangeOf(
 const refersToNewest = ({ start, stop }: DeliverRequest): boolean =>
   [start, stop].some((each) => each === 'newest' || each === 'next');
 
+const isLeaderless = ({ leader, peers }: Channel): boolean =>
+  leader.isMissingFor(LEADERLESS_TIMEOUT_MS, peers);
+
 function numberOf(value: z.output<typeof positionSchema>, height: number): number {
   if (typeof value === 'number') return value;
   return { oldest: 0, newest: height - 1, next: height }[value];
@@ -168,7 +171,7 @@ export class DeliverEndpoint {
     if (parsed === null || refersToNewest(parsed)) return false;
     const { start } = parsed;
     const isLacking = typeof start === 'number' && start >= channel.visible.height;
-    return isLacking && channel.leader.isMissingFor(LEADERLESS_TIMEOUT_MS, channel.peers);
+    return isLacking && isLeaderless(channel);
   }
 
   /** Ends a stream for which `isBehind` was true. Sends no block, even if one has arrived since. */
@@ -436,11 +439,10 @@ class DeliverStream {
   /** Returns whether the stream was ended. */
   endIfBehind(): boolean {
     const { channel, isUnheard } = this.#context;
-    const { visible, leader, peers, isDiskHung, isLeader } = channel;
+    const { visible, isDiskHung, isLeader } = channel;
     const isWaiting = !this.#isOver && this.#next >= visible.height;
     if (!isWaiting) return false;
-    if (leader.isMissingFor(LEADERLESS_TIMEOUT_MS, peers) || isUnheard(channel))
-      this.end('NO_LEADER', MAY_BE_BEHIND_MESSAGE);
+    if (isLeaderless(channel) || isUnheard(channel)) this.end('NO_LEADER', MAY_BE_BEHIND_MESSAGE);
     else if (isDiskHung && !isLeader) this.end('NO_ANSWER', STALLED_MESSAGE);
     return !this.#open;
   }
