@@ -86,7 +86,7 @@ async function prepareNats() {
  * Runs vitest once, and returns its exit code and the result of each file. The run's directory
  * keeps vitest's report and the evidence of each failed file.
  */
-async function runVitest(natsServer, selection, parameters) {
+async function runVitest(selection, parameters) {
   const results = join(checkout, 'test-results');
   mkdirSync(results, { recursive: true });
   const directory = mkdtempSync(join(results, `${selection}-`));
@@ -111,7 +111,6 @@ async function runVitest(natsServer, selection, parameters) {
     cwd: checkout,
     env: {
       ...env,
-      NATS_SERVER_BIN: natsServer,
       CAIRN_TESTS: selection,
       TEST_LOGS_ROOT: logs,
     },
@@ -181,6 +180,7 @@ if (isLong) checkTypes('packages/testing', 'grafana');
 say('\n── Set-up');
 const natsServer = await prepareNats();
 say(`nats-server: ${natsServer}`);
+process.env.NATS_SERVER_BIN = natsServer;
 // Debian installs servers in /usr/sbin, which is only on root's PATH.
 process.env.PATH += `${delimiter}/usr/sbin`;
 const missingTools = isLong || process.argv.includes('--install') ? await findMissingTools() : [];
@@ -191,7 +191,7 @@ say('\n── Tests');
 // Explicitly selected files and tests run even if they are long.
 const isSelection = positionals.length > 0 || values.testNamePattern !== undefined;
 const selection = isLong ? 'long' : isSelection ? 'all' : 'quick';
-const { files, exitCode } = await runVitest(natsServer, selection, words);
+const { files, exitCode } = await runVitest(selection, words);
 if (isLong && !isSelection) reportSlowest(files);
 if (isLong) reportSkipped(files, missingTools);
 reportFailed(files);

@@ -45,6 +45,15 @@ function installCompose() {
   installWithMicromamba('docker-compose', prefix, ['docker-compose']);
 }
 
+/** Debian 12's nats-server is too old for a cluster, and conda-forge has none. */
+function installNewestNats() {
+  const prefix = join(cache, 'nats');
+  if (!mayInstall || existsSync(join(prefix, 'nats-server'))) return;
+  if (spawnSync('apt-get', ['--version']).status !== 0) return;
+  say('Installing nats-server for simulated machines');
+  spawnSync(join(checkout, '.ci', 'newest-nats'), [prefix], { stdio: 'inherit' });
+}
+
 /** Debian has no kube-apiserver, so the Kubernetes programs come from conda-forge. */
 function checkKubernetes() {
   const prefix = join(cache, 'kubernetes');
@@ -60,6 +69,7 @@ function checkKubernetes() {
 export async function findMissingTools() {
   // These come first, because the list of programs refers to the files that they install.
   installCompose();
+  installNewestNats();
   const kubernetes = checkKubernetes();
   const { hasProgram, programs } = await import('@cairn/test/support/programs');
   if (mayInstall) (await import('@cairn/grafana')).ensurePrometheus(process.env, say);

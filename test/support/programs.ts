@@ -20,6 +20,12 @@ export const dockerCompose =
     '/usr/libexec/docker/cli-plugins/docker-compose',
   ].find(existsSync) ?? 'docker-compose';
 
+/** The server of the simulated machines. The first path is where `--install` puts it. */
+export const clusteredNatsServer =
+  [join(checkout, 'node_modules', '.cache', 'nats', 'nats-server')].find(existsSync) ??
+  process.env.NATS_SERVER_BIN ??
+  'nats-server';
+
 interface Program {
   /** A command that prints the version. */
   readonly probe: readonly [string, ...string[]];
@@ -78,6 +84,13 @@ export const programs = {
     probe: ['sh', '-c', 'test -x /usr/sbin/sshd && ssh -V'],
     versionMin: '8',
     packages: 'openssh-server',
+    neededFor: 'simulated machines',
+  },
+  'nats-server': {
+    probe: [clusteredNatsServer, '--version'],
+    // The manual requires this version in a cluster. Older ones keep the route to a lost machine,
+    // and requests then time out at random.
+    versionMin: '2.9.16',
     neededFor: 'simulated machines',
   },
   sudo: usual('sudo', '1.8', 'simulated machines'),

@@ -16,11 +16,9 @@ const WAIT_MS = 120_000;
 /** The name that the manual gives the package. */
 export const PACKAGE = 'cairn-cli-VERSION.tgz';
 
-/** The host's nats-server may be older than the manual requires, which causes the only allowed warning. */
 export function expectCleanDoctor(output: string): void {
   const findings = output.match(/^[!✗] [a-z-]+ [^:]+: .*/gm) ?? [];
-  const oldServer = /^! nats .* Version [\d.]+ can keep sending requests to a lost server/;
-  expect(findings.filter((line) => !oldServer.test(line))).toEqual([]);
+  expect(findings).toEqual([]);
   expect(output).toMatch(/No problems found|\b0 problems/);
 }
 

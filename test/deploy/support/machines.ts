@@ -18,8 +18,7 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { checkout } from '../../docs/checkout.ts';
 import { makeGuardedDirectory } from '../../support/guarded-directory.ts';
-import { findNatsServer } from '../../support/nats-server.ts';
-import { hasProgram } from '../../support/programs.ts';
+import { clusteredNatsServer, hasProgram } from '../../support/programs.ts';
 import { runOnHost } from './packages.ts';
 
 export interface Ended {
@@ -48,6 +47,7 @@ export function whyNoMachines(): string | null {
   const programs = ['systemd-nspawn', 'sshd', 'sudo', 'ss', 'pkill', 'curl'] as const;
   const missing = programs.find((name) => !hasProgram(name));
   if (missing !== undefined) return `there is no ${missing}`;
+  if (!hasProgram('nats-server')) return 'nats-server is too old for a cluster';
   if (spawnSync('openssl', ['version']).status !== 0) return 'there is no openssl';
   const layers = 'mount -t tmpfs t /mnt && mkdir /mnt/a /mnt/b';
   const overlay = 'mount -t overlay o -o lowerdir=/etc,upperdir=/mnt/a,workdir=/mnt/b /etc';
@@ -105,7 +105,7 @@ export async function startMachines(
     CHECKOUT: checkout,
     PACKAGE: packageDirectory,
     NODE_PREFIX: join(process.execPath, '..', '..'),
-    NATS_SERVER: findNatsServer(),
+    NATS_SERVER: clusteredNatsServer,
     ...(await prepareNpm(npmDirectory.path, tarballs)),
   };
   const room = spawn(machinesScript, ['guard'], { detached: true, env });
