@@ -154,7 +154,12 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
         await open(context, '/channels/mychannel/cluster'),
         await open(context, '/channels/mychannel/cluster'),
       ];
-      for (const { page } of [touched, untouched]) await health(page, '3 of 3 up');
+      for (const { page } of [touched, untouched]) {
+        await health(page, '3 of 3 up');
+        // A dead orderer's row keeps the last height that the page heard, and a restarted orderer
+        // reports only after the gateway renews its watch.
+        await page.locator('table.members').locator('tr.leader, tr.follower').nth(2).waitFor();
+      }
       await touched.page.evaluate(change);
       onTestFinished(async () => {
         await cluster.run(['start', 'orderer2']);
