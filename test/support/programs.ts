@@ -20,11 +20,10 @@ export const dockerCompose =
     '/usr/libexec/docker/cli-plugins/docker-compose',
   ].find(existsSync) ?? 'docker-compose';
 
-/** The server of the simulated machines. The first path is where `--install` puts it. */
-export const clusteredNatsServer =
-  [join(checkout, 'node_modules', '.cache', 'nats', 'nats-server')].find(existsSync) ??
-  process.env.NATS_SERVER_BIN ??
-  'nats-server';
+/** The server that `--install` adds for the simulated machines, if it is present. */
+export const newestNatsServer = [
+  join(checkout, 'node_modules', '.cache', 'nats', 'nats-server'),
+].find(existsSync);
 
 interface Program {
   /** A command that prints the version. */
@@ -87,7 +86,7 @@ export const programs = {
     neededFor: 'simulated machines',
   },
   'nats-server': {
-    probe: [clusteredNatsServer, '--version'],
+    probe: [newestNatsServer ?? process.env.NATS_SERVER_BIN ?? 'nats-server', '--version'],
     // The manual requires this version in a cluster. Older ones keep the route to a lost machine,
     // and requests then time out at random.
     versionMin: '2.9.16',

@@ -18,7 +18,8 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { checkout } from '../../docs/checkout.ts';
 import { makeGuardedDirectory } from '../../support/guarded-directory.ts';
-import { clusteredNatsServer, hasProgram } from '../../support/programs.ts';
+import { findNatsServer } from '../../support/nats-server.ts';
+import { hasProgram, newestNatsServer } from '../../support/programs.ts';
 import { runOnHost } from './packages.ts';
 
 export interface Ended {
@@ -47,7 +48,7 @@ export function whyNoMachines(): string | null {
   const programs = ['systemd-nspawn', 'sshd', 'sudo', 'ss', 'pkill', 'curl'] as const;
   const missing = programs.find((name) => !hasProgram(name));
   if (missing !== undefined) return `there is no ${missing}`;
-  if (!hasProgram('nats-server')) return 'nats-server is too old for a cluster';
+  if (!hasProgram('nats-server')) return 'there is no recent nats-server';
   if (spawnSync('openssl', ['version']).status !== 0) return 'there is no openssl';
   const layers = 'mount -t tmpfs t /mnt && mkdir /mnt/a /mnt/b';
   const overlay = 'mount -t overlay o -o lowerdir=/etc,upperdir=/mnt/a,workdir=/mnt/b /etc';
@@ -105,7 +106,7 @@ export async function startMachines(
     CHECKOUT: checkout,
     PACKAGE: packageDirectory,
     NODE_PREFIX: join(process.execPath, '..', '..'),
-    NATS_SERVER: clusteredNatsServer,
+    NATS_SERVER: newestNatsServer ?? findNatsServer(),
     ...(await prepareNpm(npmDirectory.path, tarballs)),
   };
   const room = spawn(machinesScript, ['guard'], { detached: true, env });
