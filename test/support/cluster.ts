@@ -16,6 +16,7 @@ import type { Samples } from './metrics.ts';
 import { startNatsServer, type TestNatsServer } from './nats-server.ts';
 import { type OrdererPlace, OrdererProcess } from './orderer-process.ts';
 import { findFreePorts } from './ports.ts';
+import { type SettledChannel, type SettleOptions, waitUntilSettled } from './settled.ts';
 import { type ProxyProcess, startProxyProcess } from './tcp-proxy-process.ts';
 import { until } from './until.ts';
 
@@ -48,7 +49,7 @@ const readyTimeoutMs = 60_000;
 const commandOf = (program: string) => (words: readonly string[]) =>
   program === cairnProgram ? cairnHere(words) : cairn(words, { program });
 
-/** Creates and starts a cluster. Resolves when every channel has a leader. */
+/** Creates and starts a cluster. Resolves when it has settled. */
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   const cluster = await makeCluster(options);
   try {
@@ -56,7 +57,6 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
     if (options.apartMs) await cluster.separate(options.apartMs);
     await Promise.all(cluster.names.map((name) => cluster.start(name)));
     await cluster.found();
-    for (const channel of cluster.channels) await cluster.waitForLeader(channel);
     return cluster;
   } catch (error) {
     await cluster.close();
@@ -174,13 +174,30 @@ export class TestCluster {
     }
   }
 
-  /** Runs `cairn channel create` for every channel. All orderers must have been started. */
+  /**
+   * Runs `cairn channel create` for every channel, and waits until the cluster has settled. All
+   * orderers must have been started.
+   */
   async found(): Promise<void> {
     await this.waitForNats();
     const words = ['channel', 'create', '-f', this.definitions, '--dir', this.directory];
     const [program] = this.#programs.values();
     const { exitCode, stderr } = await commandOf(program!)(words);
     if (exitCode !== 0) throw new Error(`cairn channel create ended with ${exitCode}: ${stderr}`);
+    if (this.channels.length > 0) await this.settled();
+  }
+
+  /**
+   * Waits until the running members of every channel know the same leader and have the same height.
+   * Paused orderers do not count as running.
+   */
+  settled(options: SettleOptions = {}): Promise<SettledChannel> {
+    const listOrderers = () =>
+      this.names.map((name) => ({
+        ...this.place(name),
+        isRunning: this.isRunning(name) && !this.#paused.has(this.process(name)),
+      }));
+    return waitUntilSettled(listOrderers, this.channels, options);
   }
 
   #orderer(name: string): OrdererProcess {
@@ -222,7 +239,7 @@ export class TestCluster {
     });
   }
 
-  /** Starts an orderer and waits for its listeners. It may not know the leader yet. */
+  /** Starts an orderer and waits for its listeners. Call `settled` to wait for a leader. */
   async start(name: string, environment: NodeJS.ProcessEnv = {}): Promise<void> {
     await this.launch(name, environment);
     const isListening = async () => (await this.readiness(name)) !== null;
@@ -313,6 +330,7 @@ export class TestCluster {
     return seen.find(({ isLeader, term }) => isLeader && term === newestTerm)?.name ?? null;
   }
 
+  /** Waits only for the leader's own view, as during a fault. Otherwise, use `settled`. */
   waitForLeader(channel = 'mychannel', except: string | null = null): Promise<string> {
     return until(`${channel} has a leader`, async () => {
       const leader = await this.leader(channel);

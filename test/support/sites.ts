@@ -37,7 +37,7 @@ export const OUTSIDE = 'outside';
  */
 const DEAD_ROUTE_MS = 3_000;
 
-/** Starts three sites by default, and resolves when every channel has a leader. */
+/** Starts three sites by default, and resolves when the cluster has settled. */
 export async function startSites(options: ClusterOptions = {}): Promise<Sites> {
   const sites = new Sites(await makeCluster({ orderers: 3, ...options }));
   const { cluster } = sites;
@@ -45,7 +45,6 @@ export async function startSites(options: ClusterOptions = {}): Promise<Sites> {
     await sites.startNetwork();
     await Promise.all(cluster.names.map((name) => sites.startOrderer(name)));
     await cluster.found();
-    for (const channel of cluster.channels) await cluster.waitForLeader(channel);
     return sites;
   } catch (error) {
     await sites.close();
