@@ -32,7 +32,7 @@ import { Certifier } from './certify/certifier.ts';
 import { CatchUp } from './channel/catch-up.ts';
 import type { Channel } from './channel/channel.ts';
 import { TurnScheduler } from './channel/turn-scheduler.ts';
-import { HELD_REQUEST_BYTES_MAX } from './endpoints/held-requests.ts';
+import { HELD_REQUEST_BYTES_MAX, HELD_REQUEST_OVERHEAD_BYTES } from './endpoints/held-requests.ts';
 import { Operators } from './endpoints/operators.ts';
 import { serveOrderer } from './endpoints/orderer-endpoints.ts';
 import { RaftStatusPublisher } from './endpoints/raft-status-publisher.ts';
@@ -66,6 +66,7 @@ import { DiskWatch } from './resources/disk-watch.ts';
 import { LeaderSpread } from './resources/leader-spread.ts';
 import { Pacer } from './resources/pacer.ts';
 import { Prefetcher } from './resources/prefetcher.ts';
+import { RequestMemory } from './resources/request-memory.ts';
 import { RequestSlices } from './resources/request-slices.ts';
 import { createSigningPaces } from './resources/signing-pace.ts';
 import type { Identity } from './state/channel-record.ts';
@@ -291,7 +292,7 @@ export class Orderer {
         streams: new SoftQuota(this.#options.limits.deliverStreamsMax),
         unacknowledged: new SoftQuota(Number.POSITIVE_INFINITY),
         keyPages: new SoftQuota(OPEN_KEY_PAGES_MAX),
-        heldBytes: new SoftQuota(HELD_REQUEST_BYTES_MAX),
+        heldMemory: new RequestMemory(HELD_REQUEST_BYTES_MAX, HELD_REQUEST_OVERHEAD_BYTES),
         diskOutlook: () => this.diskOutlook,
         isUnheard: (channel) => this.#health.isUnheard(channel),
         healthOf: (channel) => this.#health.read(channel)?.health,

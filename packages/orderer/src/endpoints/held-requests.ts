@@ -3,8 +3,8 @@
  *
  * A copy that is cut off or paused gets no signal when its network returns, and a client's request
  * can arrive before the next poll (`peers/history-polls.ts`). The request therefore waits until the
- * other members have been checked. A member that is down costs one round trip to NATS, so reads
- * continue without a quorum.
+ * other members have been checked. A member that is down costs one round trip to NATS, and one that
+ * hangs costs about two round trips to that member, so reads continue without a quorum.
  *
  * Invariants:
  * - While the copy hears from no quorum, a request is released only by checks that began after it
@@ -16,11 +16,11 @@ import { type ChannelServices, senderOf } from '../requests/context.ts';
 
 export const HELD_REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 /** Approximates a request's headers and state, so that the limit also bounds empty requests. */
-const REQUEST_OVERHEAD_BYTES = 2 * 1024;
+export const HELD_REQUEST_OVERHEAD_BYTES = 2 * 1024;
 
 interface HeldRequest {
   readonly user: string;
-  readonly bytes: number;
+  readonly payload: Uint8Array;
   readonly release: () => void;
 }
 
@@ -28,7 +28,7 @@ export class HeldRequests {
   readonly #services;
   readonly #held: HeldRequest[] = [];
 
-  constructor(services: Pick<ChannelServices, 'channel' | 'heldBytes'>) {
+  constructor(services: Pick<ChannelServices, 'channel' | 'heldMemory'>) {
     this.#services = services;
   }
 
@@ -41,10 +41,9 @@ export class HeldRequests {
   /** Calls `release` after the checks. Returns false instead if the user has too much waiting. */
   hold(request: ServiceRequest, release: () => void): boolean {
     const user = senderOf(request);
-    // A payload retains the whole buffer into which it was read.
-    const bytes = request.payload.buffer.byteLength + REQUEST_OVERHEAD_BYTES;
-    if (!this.#services.heldBytes.take(user, bytes)) return false;
-    if (this.#held.push({ user, bytes, release }) === 1) this.#checkMembers();
+    const { payload } = request;
+    if (!this.#services.heldMemory.take(user, payload)) return false;
+    if (this.#held.push({ user, payload, release }) === 1) this.#checkMembers();
     return true;
   }
 
@@ -62,7 +61,7 @@ export class HeldRequests {
 
   #take(count: number): HeldRequest[] {
     const taken = this.#held.splice(0, count);
-    for (const { user, bytes } of taken) this.#services.heldBytes.giveBack(user, bytes);
+    for (const { user, payload } of taken) this.#services.heldMemory.giveBack(user, payload);
     return taken;
   }
 

@@ -17,6 +17,7 @@ import {
 import type { Channel } from '../channel/channel.ts';
 import type { Clock } from '../ports.ts';
 import type { Prefetcher } from '../resources/prefetcher.ts';
+import type { RequestMemory } from '../resources/request-memory.ts';
 import type { RequestSlices } from '../resources/request-slices.ts';
 import type { ChannelObserver } from '../telemetry.ts';
 import type { ReadRequest } from './read-request.ts';
@@ -40,7 +41,7 @@ export interface EndpointServices {
   /** The limit on unfinished pages of key versions across all channels. */
   readonly keyPages: SoftQuota;
   /** The limit on the memory of requests that wait for history checks, across all channels. */
-  readonly heldBytes: SoftQuota;
+  readonly heldMemory: RequestMemory;
   readonly diskOutlook: () => DiskOutlook;
   readonly healthOf: (channel: Channel) => ChannelHealth | undefined;
   /** Whether the channel's leader seems to receive nothing from this orderer. */

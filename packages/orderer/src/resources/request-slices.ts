@@ -14,6 +14,7 @@
 import { getOrCreate } from '@cairn/platform';
 import { SoftQuota } from '@cairn/transport';
 import type { Clock } from '../ports.ts';
+import { RequestMemory } from './request-memory.ts';
 
 /** After each slice, all other pending work gets to run. A single request may overrun the slice. */
 export const SLICE_MS = 10;
@@ -33,7 +34,7 @@ export type RequestKind = 'submission' | 'read';
 
 interface QueuedRequest {
   /** Null for follow-up work on an accepted request, which is limited elsewhere. */
-  readonly bytes: number | null;
+  readonly payload: Uint8Array | null;
   readonly work: () => void;
 }
 
@@ -65,7 +66,7 @@ const isEmpty = ({ waiting, head }: Queue): boolean => head === waiting.length;
 
 const createQuotas = () => ({
   count: new SoftQuota(WAITING_REQUESTS_MAX),
-  bytes: new SoftQuota(WAITING_REQUEST_BYTES_MAX),
+  memory: new RequestMemory(WAITING_REQUEST_BYTES_MAX),
 });
 
 export class RequestSlices {
@@ -80,11 +81,6 @@ export class RequestSlices {
   /** The `servedMs` of the most recently served user, before that user was served. */
   #servedMs = 0;
   #isClosed = false;
-  /**
-   * The backing buffer of the previous request. Requests that were read from the socket together
-   * share one buffer.
-   */
-  #lastMemory: ArrayBufferLike | null = null;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -107,21 +103,20 @@ export class RequestSlices {
       work();
       return true;
     }
-    const bytes = this.#memoryOf(payload);
     const quotas = this.#quotas[kind];
     if (!quotas.count.take(user)) return false;
-    if (!quotas.bytes.take(user, bytes)) {
+    if (!quotas.memory.take(user, payload)) {
       quotas.count.giveBack(user);
       return false;
     }
-    this.#enqueue(user, kind, { bytes, work });
+    this.#enqueue(user, kind, { payload, work });
     return true;
   }
 
   /** Like `run`, but for follow-up work on an accepted read, which is never rejected. */
   resume(user: string, work: () => void): void {
     if (this.hasTime() && this.#lanes.size === 0) work();
-    else this.#enqueue(user, 'read', { bytes: null, work });
+    else this.#enqueue(user, 'read', { payload: null, work });
   }
 
   #enqueue(user: string, kind: RequestKind, waiting: QueuedRequest): void {
@@ -155,19 +150,8 @@ export class RequestSlices {
     return nowMs < this.#endsAtMs;
   }
 
-  /**
-   * Returns the memory charged to a request: the whole buffer for the first request in it, and only
-   * the payload for the others.
-   */
-  #memoryOf({ buffer, length }: Uint8Array): number {
-    const isShared = buffer === this.#lastMemory;
-    this.#lastMemory = buffer;
-    return isShared ? length : buffer.byteLength;
-  }
-
   readonly #nextSlice = (): void => {
     this.#isScheduled = this.#lanes.size > 0 && !this.#isClosed;
-    this.#lastMemory = null;
     this.#rejections = 0;
     if (!this.#isScheduled) return;
     this.#clock.soon(this.#nextSlice);
@@ -221,15 +205,15 @@ export class RequestSlices {
 
   #serve(lane: Lane, kind: RequestKind): void {
     const { user, [kind]: queue } = lane;
-    const { bytes, work } = queue.waiting[queue.head++]!;
+    const { payload, work } = queue.waiting[queue.head++]!;
     if (isEmpty(lane.submission) && isEmpty(lane.read)) this.#lanes.delete(user);
     else if (queue.head * 2 > queue.waiting.length) {
       queue.waiting = queue.waiting.slice(queue.head);
       queue.head = 0;
     }
-    if (bytes !== null) {
+    if (payload !== null) {
       this.#quotas[kind].count.giveBack(user);
-      this.#quotas[kind].bytes.giveBack(user, bytes);
+      this.#quotas[kind].memory.giveBack(user, payload);
     }
     work();
   }
