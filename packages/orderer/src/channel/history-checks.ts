@@ -107,16 +107,15 @@ export class HistoryChecks {
   }
 
   /**
-   * Checks every member, and then calls `done`, which is told whether it had to give up on one. A
-   * member that can take part in the channel replies within an election timeout, so the wait is no
-   * longer than that. It is no shorter for a member that has been silent, which may just have returned.
+   * Checks every member, and then calls `done`, which is told whether it had to give up on one.
    */
   checkAll(done: (hasTimedOut: boolean) => void): void {
     assert(this.#onAllChecked === null, 'only one caller may wait for the checks');
     const names = this.#otherNames;
     if (names.length === 0) return done(false);
     this.#onAllChecked = done;
-    this.#waitForMembers(1);
+    // The wait begins only once the requests have left, at the end of this pass.
+    this.#timer = this.#after(0, () => this.#waitForMembers(0));
     for (const name of names) {
       const check = this.#checkOf(name);
       check.isAwaited = true;
@@ -126,13 +125,38 @@ export class HistoryChecks {
     for (const name of names) this.check(name);
   }
 
-  #waitForMembers(elections: number): void {
-    this.#timer = this.#after(this.#channel.peers.electionTimeoutMs, () => {
-      this.#waitForMembers(elections + 1);
-      for (const check of this.#checks.values())
-        check.isAwaited &&= check.stage === 'walking' && elections < WALK_ELECTIONS_MAX;
-      this.#endWaitIfDue(true);
-    });
+  /**
+   * Gives up on the members whose time is over. A member's limit changes when it falls silent or shows
+   * a sign of life, so this runs at least once per tick.
+   */
+  #waitForMembers(waitedMs: number): void {
+    const { clock, log } = this.#channel;
+    let delayMs = log.config.raft.tickMs;
+    for (const [name, check] of this.#checks) {
+      if (!check.isAwaited) continue;
+      const leftMs = this.#waitMsMaxFor(name, check) - waitedMs;
+      if (leftMs > 0) delayMs = Math.min(delayMs, leftMs);
+      else check.isAwaited = false;
+    }
+    // After a stall, timers fire before the socket is read, although a reply may be waiting there.
+    const timer = this.#after(delayMs, () =>
+      clock.soon(() => {
+        if (this.#timer === timer) this.#run(() => this.#waitForMembers(waitedMs + delayMs));
+      }),
+    );
+    this.#timer = timer;
+    this.#endWaitIfDue(true);
+  }
+
+  /**
+   * A member that can take part in the channel replies within an election timeout. A silent member
+   * replies only if it has just returned, and then a round trip is enough.
+   */
+  #waitMsMaxFor(name: string, { stage }: Check): number {
+    const { peers, link } = this.#channel;
+    const { electionTimeoutMs } = peers;
+    if (stage === 'walking') return WALK_ELECTIONS_MAX * electionTimeoutMs;
+    return Math.min(electionTimeoutMs, link.silentReplyMsOf(name) ?? electionTimeoutMs);
   }
 
   #after(delayMs: number, work: () => void): Cancellable {
@@ -148,6 +172,7 @@ export class HistoryChecks {
     if (done === null || [...this.#checks.values()].some(({ isAwaited }) => isAwaited)) return;
     this.#onAllChecked = null;
     this.#timer?.cancel();
+    this.#timer = null;
     done(hasTimedOut);
   }
 
@@ -196,8 +221,8 @@ export class HistoryChecks {
     this.check(name);
   }
 
-  /** Reads a member's history, unless that is under way. Calls `onReply` if the member responds. */
-  check(name: string, onReply?: () => void): void {
+  /** Reads a member's history, unless that is under way. */
+  check(name: string): void {
     const { clock } = this.#channel;
     const check = this.#checkOf(name);
     if (check.stage !== 'idle' || this.#isClosed) return;
@@ -218,7 +243,6 @@ export class HistoryChecks {
       // A reply to any of the open requests will do, but only the latest can show that there is none.
       if (check.stage !== 'requested' || (latest === null && request !== check.requests)) return;
       if (latest === null) return end('unavailable');
-      onReply?.();
       const { cached } = check;
       if (cached !== null && equalBytes(cached.hash, latest.hash)) return end(cached.history);
       check.stage = 'walking';

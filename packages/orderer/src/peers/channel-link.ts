@@ -46,6 +46,10 @@ export function createLink(
     },
     wallMsOf: (name) => table.of(channel(), name)?.clock.wallMs ?? null,
     isClockUnconfirmed: (name) => table.of(channel(), name)?.clock.isUnconfirmed ?? false,
+    silentReplyMsOf(name) {
+      const peer = table.of(channel(), name);
+      return peer?.isSilent ? peer.replyMsMax : null;
+    },
     send(message) {
       outbound.send(channel(), message);
       turns.endSoon();

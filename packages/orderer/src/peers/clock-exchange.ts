@@ -61,10 +61,7 @@ export class ClockExchange {
     this.#requested.clear();
     const channels = this.#orderer.channels();
     const peers = this.#peersIn(channels);
-    for (const peer of peers) {
-      // Without a connection, silence says nothing about the peer or the route to it.
-      peer.silentSeconds = this.#orderer.ports.memberBus.connected ? peer.silentSeconds + 1 : 0;
-    }
+    for (const peer of peers) peer.countSecond(this.#orderer.ports.memberBus.connected);
     for (const peer of this.#receiversIn(channels, peers)) {
       const isKnown = peer.clock.wallMs !== null;
       if (!isKnown || !reached.has(peer)) this.#send(peer, !isKnown);

@@ -4,7 +4,8 @@
  *
  * A member that is out of step with this orderer is polled every second. A follower also polls the
  * other followers, because it may reach a member that its leader cannot. That poll runs in every
- * healthy cluster, so it is slower, and spreads the channels over a minute.
+ * healthy cluster, so it is slower, and spreads the channels over a minute. It reaches every peer in at
+ * least one channel, so that the round trip to a peer is known before the peer falls silent.
  *
  * An orderer that is down is silent in all of its channels. Until it responds, each poll therefore
  * queries it for only one channel.
@@ -21,18 +22,22 @@ export interface PollSchedule {
   readonly intervalTicks: number;
   /** The number of polls over which a peer's channels are spread. */
   readonly pollsPerCycle: number;
+  /** Whether a peer that `membersOf` never lists is still polled in one channel. */
+  readonly coversAllPeers: boolean;
   membersOf(checks: HistoryChecks): readonly string[];
 }
 
 export const OUT_OF_STEP_POLLS: PollSchedule = {
   intervalTicks: 10,
   pollsPerCycle: 1,
+  coversAllPeers: false,
   membersOf: (checks) => checks.membersOutOfStep,
 };
 
 export const FOLLOWER_POLLS: PollSchedule = {
   intervalTicks: 30,
   pollsPerCycle: 20,
+  coversAllPeers: true,
   membersOf: (checks) => checks.otherFollowers,
 };
 
@@ -48,8 +53,6 @@ export class HistoryPolls {
   readonly #table: PeerTable;
   readonly #schedule: PollSchedule;
   #ticks = 0;
-  /** A peer whose key has changed responds to requests, although its frames are not heard. */
-  readonly #responded = new Set<Peer>();
 
   constructor(orderer: Pick<OrdererRecord, 'channels'>, table: PeerTable, schedule: PollSchedule) {
     this.#orderer = orderer;
@@ -63,23 +66,25 @@ export class HistoryPolls {
     if (this.#ticks % intervalTicks !== 0) return;
     const round = this.#ticks / intervalTicks;
     for (const [peer, channels] of this.#channelsByPeer()) {
-      const isRunning = this.#responded.delete(peer) || peer.isHeard;
       const share = Math.ceil(channels.length / pollsPerCycle);
-      const count = Math.min(share, isRunning ? CHANNELS_PER_POLL_MAX : 1);
-      const onReply = () => this.#responded.add(peer);
+      const count = Math.min(share, peer.isSilent ? 1 : CHANNELS_PER_POLL_MAX);
       for (let at = round * count; at < (round + 1) * count; at++)
-        channels[at % channels.length]!.fence.checks.check(peer.name, onReply);
+        channels[at % channels.length]!.fence.checks.check(peer.name);
     }
   }
 
   #channelsByPeer(): Map<Peer, Channel[]> {
     const byPeer = new Map<Peer, Channel[]>();
-    for (const channel of this.#orderer.channels()) {
-      if (!isPolled(channel)) continue;
+    const channels = this.#orderer.channels().filter(isPolled);
+    for (const channel of channels) {
       for (const name of this.#schedule.membersOf(channel.fence.checks)) {
         const peer = this.#table.of(channel, name);
         if (peer !== null) getOrCreate(byPeer, peer, () => []).push(channel);
       }
+    }
+    for (const channel of this.#schedule.coversAllPeers ? channels : []) {
+      for (const peer of this.#table.othersIn(channel, channel.config.members))
+        if (!byPeer.has(peer)) byPeer.set(peer, [channel]);
     }
     return byPeer;
   }

@@ -204,6 +204,7 @@ export class Inbound {
     if (typeof authenticated === 'string') return authenticated;
     const peer = authenticated.keyAmong(crypto, peers);
     if (peer === undefined) return 'badCode';
+    peer.noteSignOfLife();
     const arrival = peer.arrivals.classify(authenticated);
     if (arrival === 'repeated') return 'repeated';
     if (arrival === 'unproven') {

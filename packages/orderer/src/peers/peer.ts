@@ -26,6 +26,13 @@ import { PeerClock } from './peer-clock.ts';
 
 export type PeerState = 'silent' | 'open' | 'bound';
 
+/** Stands in for the round trip to a peer that has not replied since this process started. */
+const ASSUMED_ROUND_TRIP_MS = 50;
+/** The fastest of this many replies counts, because a peer often slows down before it hangs. */
+const ROUND_TRIP_SAMPLES = 3;
+/** Allows for scheduling delays, which dominate a round trip within one site. */
+const REPLY_MARGIN_MS = 10;
+
 interface PeerDependencies {
   readonly crypto: Crypto;
   readonly signer: KeyPair;
@@ -54,6 +61,9 @@ export class Peer {
   lastFetchMs = 0;
   readonly #deps: PeerDependencies;
   #macKeys: MacKeys | null = null;
+  /** Like `silentSeconds`, but any frame or reply resets it. */
+  #secondsSinceSign = 0;
+  #roundTripsMs: readonly number[] = [];
 
   constructor(name: string, key: string, deps: PeerDependencies) {
     this.name = name;
@@ -73,6 +83,35 @@ export class Peer {
   /** Whether the peer's process has sent a heartbeat frame recently. */
   get isHeard(): boolean {
     return this.state !== 'silent' && isHeard(this.silentSeconds);
+  }
+
+  /**
+   * Whether the peer has shown no sign of life for several seconds. A peer that is starting or has
+   * changed its key is not heard, but is not silent either.
+   */
+  get isSilent(): boolean {
+    return !isHeard(this.#secondsSinceSign);
+  }
+
+  /** How long a small request takes at most if the peer is running and reachable as before. */
+  get replyMsMax(): number {
+    const samples = this.#roundTripsMs;
+    const roundTripMs = samples.length === 0 ? ASSUMED_ROUND_TRIP_MS : Math.min(...samples);
+    return 2 * roundTripMs + REPLY_MARGIN_MS;
+  }
+
+  /** Called every second. Without a connection, silence says nothing about the peer or its route. */
+  countSecond(isConnected: boolean): void {
+    this.silentSeconds = isConnected ? this.silentSeconds + 1 : 0;
+    this.#secondsSinceSign = isConnected ? this.#secondsSinceSign + 1 : 0;
+  }
+
+  noteSignOfLife(): void {
+    this.#secondsSinceSign = 0;
+  }
+
+  noteRoundTrip(roundTripMs: number): void {
+    this.#roundTripsMs = [...this.#roundTripsMs, roundTripMs].slice(-ROUND_TRIP_SAMPLES);
   }
 
   get sending(): MacKey {

@@ -148,9 +148,11 @@ export class Peers {
     const options = { timeoutMs: fetchTimeoutMsOf(peer), headers };
     const subject = subjects.fetchFrom(channel, orderer);
     ports.bus.request(subject, utf8(request), options, (outcome) => {
+      const tookMs = Math.ceil(ports.clock.monotonicMs() - sentAtMs);
+      if (outcome.kind === 'reply') peer?.noteSignOfLife();
       // A config block is small, so its time says little about that of a large block.
-      if (peer !== null && request !== 'config')
-        peer.lastFetchMs = Math.ceil(ports.clock.monotonicMs() - sentAtMs);
+      if (peer !== null && request !== 'config') peer.lastFetchMs = tookMs;
+      else if (outcome.kind === 'reply') peer?.noteRoundTrip(tookMs);
       done(toFetchResult(outcome.kind === 'reply' ? outcome.message.payload : null));
     });
     // A start checks every channel at once, so those requests share one write.

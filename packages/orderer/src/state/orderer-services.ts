@@ -72,6 +72,8 @@ export interface ChannelLink {
   wallMsOf(orderer: string): number | null;
   /** Whether `wallMsOf` may be wrong, because this machine's wall clock has jumped. */
   isClockUnconfirmed(orderer: string): boolean;
+  /** How long a silent orderer needs to reply if it has just returned. Null for any other orderer. */
+  silentReplyMsOf(orderer: string): number | null;
   send(message: Message): void;
   /**
    * Equivalent to calling `send` with a heartbeat that has the channel's current term and is not

@@ -306,9 +306,20 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
     return cluster.world.nowMs - startMs;
   }
 
+  function delaySurvivor(cluster: MemoryCluster, delayMs: number): void {
+    cluster.delayMsOf = ({ from, to }) =>
+      [from, to].includes(SURVIVOR) && ![from, to].includes('client') ? delayMs : 0;
+  }
+
+  function slowestReadMs(cluster: MemoryCluster): number {
+    return Math.max(...Array.from({ length: 100 }, () => timeRead(cluster)));
+  }
+
   /** A and B are each cut off, with the transaction `lost` in block 2. */
-  function cutOffAndRecovered(): MemoryCluster {
+  function cutOffAndRecovered(delayMs = 0): MemoryCluster {
     const cluster = startCluster({ seed });
+    delaySurvivor(cluster, delayMs);
+    cluster.world.runFor(10_000);
     isolate(cluster, SURVIVOR);
     submit(cluster, 'lost', A);
     cluster.world.runFor(1_000);
@@ -318,8 +329,7 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
   }
 
   test.each([0, 40, 150, 450])('confirms nothing once reconnected, %i ms away', (delayMs) => {
-    const cluster = cutOffAndRecovered();
-    cluster.delayMsOf = ({ from, to }) => ([from, to].includes(SURVIVOR) ? delayMs : 0);
+    const cluster = cutOffAndRecovered(delayMs);
     heal(cluster);
     const block = fetchBlock(cluster, 2);
     const lookups = Array.from({ length: 20 }, () =>
@@ -334,7 +344,7 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
   test('does not release a read with checks that began before it', () => {
     const cluster = cutOffAndRecovered();
     const early = fetchBlock(cluster, 2);
-    cluster.world.runFor(cluster.channelOf(A).peers.electionTimeoutMs - 5);
+    cluster.world.runFor(8);
     heal(cluster);
     const late = fetchBlock(cluster, 2);
     cluster.world.runFor(2_000);
@@ -348,12 +358,52 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
     expect(timeRead(cluster)).toBeLessThan(10);
   });
 
-  test('delays a read by one election timeout while the other members are silent', () => {
+  test.each([A, B])('%s delays a read by a few round trips after five seconds alone', (name) => {
+    const cluster = startCluster({ seed });
+    const others = [A, B, SURVIVOR].filter((other) => other !== name);
+    cluster.isCut = (from, to) => others.includes(from) || others.includes(to);
+    cluster.world.runFor(5_000);
+    const startMs = cluster.world.nowMs;
+    const detour = { [headerNames.detour]: 'true' };
+    expect(cluster.call(subjects.fetchFrom(CHANNEL, name), '1', detour).status).toBe(200);
+    expect(cluster.world.nowMs - startMs).toBeLessThan(30);
+  });
+
+  test('serves reads promptly while a subscriber hides that the other members are down', () => {
+    const cluster = startCluster({ seed });
+    for (const name of [B, SURVIVOR]) cluster.kill(name);
+    cluster.world.runFor(5_000);
+    cluster.broker.connect({ name: 'monitor' }).subscribe('cairn.>', () => {});
+    expect(slowestReadMs(cluster)).toBeLessThan(30);
+  });
+
+  test('serves reads promptly after it restarts while the other members are silent', () => {
     const cluster = startCluster({ seed });
     isolate(cluster, A);
-    cluster.world.runFor(6_000);
-    for (let round = 0; round < 30; round++)
-      expect(timeRead(cluster)).toBeLessThan(cluster.channelOf(A).peers.electionTimeoutMs + 10);
+    restart(cluster, A);
+    cluster.world.runFor(4_100);
+    expect(slowestReadMs(cluster)).toBeLessThan(125);
+  });
+
+  test('does not judge a silent member by the slow reply that it sent last', () => {
+    const cluster = startCluster({ seed });
+    delaySurvivor(cluster, 400);
+    cluster.channelOf(A).fence.checks.check(SURVIVOR);
+    cluster.world.runFor(900);
+    isolate(cluster, A);
+    cluster.world.runFor(5_000);
+    expect(slowestReadMs(cluster)).toBeLessThan(30);
+  });
+
+  test('gives a member the full time again once one of its frames has arrived', () => {
+    const cluster = cutOffAndRecovered();
+    const isFetch = (subject: string) => subject === subjects.fetchFrom(CHANNEL, SURVIVOR);
+    cluster.delayMsOf = ({ subject }) => (isFetch(subject) ? 400 : 0);
+    heal(cluster);
+    cluster.world.runFor(200);
+    const block = fetchBlock(cluster, 2);
+    cluster.world.runFor(5_000);
+    expect(block.json.error.code).toBe('NO_ANSWER');
   });
 
   test('stops checking once it has a quorum again', () => {
@@ -584,7 +634,7 @@ describe('the checks', () => {
     const cluster = startCluster({ seed: 13, channels });
     cluster.kill(SURVIVOR);
     cluster.world.runFor(20_000);
-    expect(countRequests(cluster, 30_000)).toBeLessThanOrEqual(2 * (30 + 10));
+    expect(countRequests(cluster, 30_000)).toBeLessThanOrEqual(2 * (30 + 2 * 10));
   });
 
   test('delay a start by at most one election timeout if a member is frozen', () => {
