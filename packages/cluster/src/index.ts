@@ -7,6 +7,7 @@ export * from './channels/change.ts';
 export * from './channels/change-file.ts';
 export * from './channels/create.ts';
 export * from './channels/differences.ts';
+export { requireLeaders, waitForElections } from './channels/elections.ts';
 export * from './channels/inventory.ts';
 export * from './channels/member-changes.ts';
 export * from './channels/member-keys.ts';

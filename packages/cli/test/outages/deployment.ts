@@ -101,11 +101,16 @@ export class Deployment {
     writeFileSync(this.path(file), this.expand(text));
   }
 
-  async run(line: string, owner = 'acme', environment: Record<string, string> = {}) {
+  /** Starts a command, which makes progress only while the host drives it. */
+  async launch(line: string, owner = 'acme', environment: Record<string, string> = {}) {
     const words = [...this.expand(line).split(' '), '--dir', this.path(owner)];
-    const running = cairn(words, { ...environment, CAIRN_DIR: this.path(owner) });
-    const { exitCode, out, notes } = await this.host.drive(running);
+    const variables = { ...environment, CAIRN_DIR: this.path(owner) };
+    const { exitCode, out, notes } = await cairn(words, variables);
     return { exitCode, out, text: `${out}\n${notes}`.trim() };
+  }
+
+  run(...command: Parameters<Deployment['launch']>) {
+    return this.host.drive(this.launch(...command));
   }
 
   async must(line: string, owner = 'acme'): Promise<string> {

@@ -4,6 +4,7 @@ import { until } from '@cairn/toolkit';
 import { cairnError } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { requestFrom } from './administration.ts';
+import { waitForElections } from './elections.ts';
 import { readConfirmedState } from './state.ts';
 
 /** Returns the name of the new leader. With `to` null, the best follower takes over. */
@@ -19,7 +20,10 @@ export async function transferLeadership(
     const { orderer: leader } = await readConfirmedState(name, connection, { channelId });
     return leader === before ? null : leader;
   });
-  if (after !== null && (to === null || after === to)) return after;
+  if (after !== null && (to === null || after === to)) {
+    await waitForElections([{ channel: name, channelId }], connection);
+    return after;
+  }
   const message =
     after === null
       ? `${before} still leads ${name}: ${to === null ? 'no other voter is caught up and responding' : `${to} has not caught up or is not responding`}.`

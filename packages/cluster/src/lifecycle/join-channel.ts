@@ -24,7 +24,8 @@ import { nodeCrypto } from '@cairn/platform';
 import { writeFile } from '@cairn/platform/files';
 import { readFileOrFail, rejected, until } from '@cairn/toolkit';
 import { cairnError, type JoinReply } from '@cairn/transport';
-import { noReplyError, requestFrom } from '../channels/administration.ts';
+import { type Administration, noReplyError, requestFrom } from '../channels/administration.ts';
+import { requireLeaders } from '../channels/elections.ts';
 import { isForeignOrderer } from '../channels/member-keys.ts';
 import {
   describeStaleView,
@@ -194,7 +195,7 @@ async function readSettings(
 /** Joins this directory's orderers to a channel. `consent` sees the settings before any change. */
 export async function joinChannel(
   genesis: Genesis,
-  connection: Connection,
+  connection: Administration,
   consent: (proposal: JoinProposal, orderers: readonly string[]) => Promise<void>,
 ): Promise<JoinReport> {
   const { clusterDir, client, patient } = connection;
@@ -274,5 +275,7 @@ export async function joinChannel(
     const replies = [...(await queryAll(orderers, channel, connection)).values()];
     return replies.every((reply) => reply?.state === 'active') ? true : null;
   });
+  const election = { channel, channelId, isFirst: !isRunning };
+  if (isActive) await requireLeaders([election], connection, connection.observer.signal);
   return { ...report, state: isActive ? 'active' : 'invited', waitingFor };
 }

@@ -17,12 +17,12 @@ import {
 } from '@cairn/client/internal';
 import { forEachConcurrently } from '../channels/administration.ts';
 import { followRecreated } from '../channels/recreated.ts';
-import { type Connection, withClusterUser } from '../connection.ts';
+import type { Connection } from '../connection.ts';
 import { readClusterFile } from '../directory/cluster-file.ts';
 import { withdrawnChannels } from '../directory/genesis.ts';
 import { listingOf } from '../directory/listing.ts';
 import { organizationOf } from '../directory/own-organization.ts';
-import { type ClusterDirectory, clientName } from '../directory/paths.ts';
+import type { ClusterDirectory } from '../directory/paths.ts';
 
 /** More requests would time out in the orderers' queues, which would look like an outage. */
 const CHANNELS_IN_FLIGHT = 64;
@@ -104,13 +104,6 @@ const VOTERS_WITH_SPARE_MIN = 3;
  * orderer whose data directory was replaced does not vote at first, so stopping another orderer too
  * early also breaks the quorum.
  */
-export async function describeQuorumRisk(
-  clusterDir: ClusterDirectory,
-  orderer: string,
-): Promise<QuorumRisk | null> {
-  return findQuorumRisk(await withClusterUser(clusterDir, clientName, surveyAllChannels), orderer);
-}
-
 export function findQuorumRisk(
   surveys: readonly ChannelAnswers[],
   orderer: string,

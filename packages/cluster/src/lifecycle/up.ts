@@ -8,6 +8,7 @@ import { canFormQuorum } from '@cairn/client/internal';
 import { version } from '@cairn/platform/version';
 import { unlessInterrupted, until } from '@cairn/toolkit';
 import { forEachConcurrently } from '../channels/administration.ts';
+import { hasEstablishedLeader, LEADER_TIMEOUT_MS, pollIntervalMs } from '../channels/elections.ts';
 import { isFromFirstRelease, UPGRADE_NOTICE } from '../compat/old-directories.ts';
 import { type Connection, withClusterUser } from '../connection.ts';
 import {
@@ -60,10 +61,6 @@ export type Progress = (step: string) => void;
 export type RunningCluster = Awaited<ReturnType<typeof bringUp>>;
 
 const QUERY_TIMEOUT_MS = 2_000;
-/** The longest wait for the next channel to elect a leader. */
-const LEADER_TIMEOUT_MS = 30_000;
-const POLL_MS = 100;
-const POLL_MS_PER_CHANNEL = 2;
 
 /** Returns the cluster and the names of its stopped processes, or null if no process is running. */
 export async function runningCluster(clusterDir: ClusterDirectory) {
@@ -117,7 +114,7 @@ async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly s
       else leaders.set(channel, leader);
     }
     const isSettled = (each: ChannelAnswers): boolean =>
-      leaders.has(each.channel) && !running.some(({ name }) => isWaitingIn(each, name));
+      hasEstablishedLeader(each) && !running.some(({ name }) => isWaitingIn(each, name));
     unsettled = surveys.filter((each) => !isSettled(each)).map(({ channel }) => channel);
     if (!channels.every((channel) => leaders.has(channel))) return null;
     const late = running.flatMap(({ name }) => {
@@ -125,7 +122,8 @@ async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly s
       return waiting.length === 0 ? [] : [{ name, waiting }];
     });
     problems = [];
-    if (late.length === 0) return true;
+    const isNew = (each: ChannelAnswers) => leaders.has(each.channel) && !isSettled(each);
+    if (late.length === 0 && !surveys.some(isNew)) return true;
     if (performance.now() < electionDeadlineMs) return null;
     const judged = late.map(({ name, waiting }) => explainMissingLeader(clusterDir, name, waiting));
     const reasons = await Promise.all(judged);
@@ -134,7 +132,7 @@ async function waitForLeaders(clusterDir: ClusterDirectory, channels: readonly s
     );
     return reasons.every((reason) => reason !== null) ? true : null;
   };
-  const everyMs = POLL_MS + POLL_MS_PER_CHANNEL * channels.length;
+  const everyMs = pollIntervalMs(channels.length);
   await withClusterUser(clusterDir, clientName, (connection) =>
     until(LEADER_TIMEOUT_MS, () => look(connection), { everyMs, progress: () => leaders.size }),
   );

@@ -10,7 +10,8 @@ import { fromBase64 } from '@cairn/ledger';
 import { movePath, writeFile } from '@cairn/platform/files';
 import { notFound } from '@cairn/toolkit';
 import { CairnError, cairnError, type JoinReply } from '@cairn/transport';
-import { noReplyError, requestFrom } from '../channels/administration.ts';
+import { type Administration, noReplyError, requestFrom } from '../channels/administration.ts';
+import { waitForElections } from '../channels/elections.ts';
 import type { Connection } from '../connection.ts';
 import { requireClusterFile, setChannelsListed } from '../directory/cluster-file.ts';
 import { forgetConsent } from '../directory/consent.ts';
@@ -61,8 +62,9 @@ export async function planWithdrawal(
 /** Returns the file with which to join again. Repeating an interrupted withdrawal completes it. */
 export async function applyWithdrawal(
   { channel, channelId, replies }: WithdrawalPlan,
-  { clusterDir, patient }: Connection,
+  context: Administration,
 ): Promise<string> {
+  const { clusterDir, patient } = context;
   const done: string[] = [];
   for (const { orderer } of replies) {
     await requestFrom(orderer, 'join', { step: 'withdraw', channel, channelId }, patient).catch(
@@ -83,5 +85,7 @@ export async function applyWithdrawal(
   await setChannelsListed(clusterDir, [channel], false);
   if (existsSync(saved)) movePath(saved, kept);
   else if (reported != null && !existsSync(kept)) writeFile(kept, fromBase64(reported));
+  // The withdrawal stands even if the other organizations elect no leader.
+  await waitForElections([{ channel, channelId }], context, context.observer.signal);
   return kept;
 }

@@ -13,6 +13,7 @@ import {
   type Connection,
   describeRecreated,
   describeWithdrawn,
+  ELECTION_MS,
   explainRemovedChannels,
   fetchReadiness,
   firstProblem,
@@ -24,7 +25,7 @@ import {
   unfinishedRotations,
 } from '@cairn/cluster';
 import { exitCodes } from '@cairn/platform';
-import { formatCount, nameSchema, unlessInterrupted } from '@cairn/toolkit';
+import { formatCount, nameSchema, unlessInterrupted, until } from '@cairn/toolkit';
 import { cairnError, DISK_WARNING_DAYS, problemTable, type Verdict } from '@cairn/transport';
 import { z } from 'zod';
 import { CatchUpTracker, membersCatchingUp } from '../../catching-up.ts';
@@ -331,10 +332,24 @@ async function explainUnknownName(
 const isOrdering = ({ leader, problems }: ChannelStatus): boolean =>
   leader !== null && problems.every(({ code }) => code !== 'CHANNEL_ID_DIFFERS');
 
+const isElecting = ({ cause, up, quorum }: ChannelStatus): boolean =>
+  cause === 'NO_LEADER' && up >= quorum;
+
+/** Orderers move leadership at any time to balance their load, which must not fail a script. */
+async function sampleAfterElections(session: StatusSession): Promise<ClusterStatus> {
+  let status!: ClusterStatus;
+  const look = async () => {
+    status = await sample(session);
+    return status.channels.some(isElecting) ? null : true;
+  };
+  await until(ELECTION_MS, look, { everyMs: REDRAW_INTERVAL_MS, signal: session.signal });
+  return status;
+}
+
 async function showOnce(session: StatusSession): Promise<Result> {
   const { terminal, signal, client } = session;
   const { channel: only, json, postgres: address, schema } = session.input;
-  let status = await sample(session);
+  let status = await sampleAfterElections(session);
   if (only !== undefined && isUnknownName(only, status, session)) {
     throw await explainUnknownName(only, status, session);
   }
@@ -347,7 +362,7 @@ async function showOnce(session: StatusSession): Promise<Result> {
   if (!json && status.channels.some((channel) => membersCatchingUp(channel).length > 0)) {
     catchingUp.add(status, performance.now());
     await unlessInterrupted(signal, sleep(SAMPLE_INTERVAL_MS));
-    status = await unlessInterrupted(signal, sample(session));
+    status = await unlessInterrupted(signal, sampleAfterElections(session));
     catchingUp.add(status, performance.now());
   }
   const judged = status.channels.filter(

@@ -1,7 +1,7 @@
 /** `cairn orderer drain` and `undrain`: move leadership off an orderer, and allow it back. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { requestFrom } from '@cairn/cluster';
+import { requestFrom, waitForElections } from '@cairn/cluster';
 import { exitCodes } from '@cairn/platform';
 import { cairnError, type DrainReply } from '@cairn/transport';
 import { z } from 'zod';
@@ -21,6 +21,7 @@ async function requestDrain(
 ): Promise<DrainReply> {
   const { orderer, timeoutMs } = session.input;
   const deadlineMs = performance.now() + timeoutMs;
+  const led = new Set<string>();
   for (;;) {
     const reply = (await requestFrom(orderer, verb, {}, session.patient)) as DrainReply | null;
     if (!Array.isArray(reply?.leads)) {
@@ -28,8 +29,14 @@ async function requestDrain(
         message: `The reply for ${orderer} is not from an orderer.`,
       });
     }
-    const isDone = verb === 'undrain' || reply.leads.length === 0;
-    if (isDone || performance.now() > deadlineMs) return reply;
+    if (verb === 'undrain') return reply;
+    if (reply.leads.length === 0) {
+      const elections = Array.from(led, (channel) => ({ channel }));
+      await waitForElections(elections, session, session.signal);
+      return reply;
+    }
+    if (performance.now() > deadlineMs) return reply;
+    for (const channel of reply.leads) led.add(channel);
     await sleep(POLL_MS, undefined, { signal: session.signal });
   }
 }

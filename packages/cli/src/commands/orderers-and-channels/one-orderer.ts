@@ -1,17 +1,21 @@
 /** `cairn orderer start`, `stop`, `restart` and `kill`. */
 
+import { type ChannelAnswers, channelStatus } from '@cairn/client/administration';
 import {
   type ClusterDirectory,
-  describeQuorumRisk,
+  clientName,
+  findQuorumRisk,
   hasMachines,
   isNatsRunning,
-  type QuorumRisk,
   requireOrderer,
   runningProcess,
   type StopResult,
   startOrderer,
   stopOrderer,
+  surveyAllChannels,
   waitForCatchUp,
+  waitForElections,
+  withClusterUser,
   withProcessLock,
 } from '@cairn/cluster';
 import { nullOnCairnError, unavailable, usageError } from '@cairn/toolkit';
@@ -52,13 +56,28 @@ const stopResultOf = (orderer: string, result: StopResult, session: CommandSessi
   notes: result === 'notRunning' ? remoteNotes(session).map(warningLine) : [],
 });
 
-/** Returns why stopping the orderer would halt ordering, or null if it is safe to stop. */
-async function stopRisk(clusterDir: ClusterDirectory, orderer: string): Promise<QuorumRisk | null> {
+/** Returns no channels if the orderer is not taking part in any, so that it is safe to stop. */
+async function surveyBeforeStop(
+  clusterDir: ClusterDirectory,
+  orderer: string,
+): Promise<ChannelAnswers[]> {
   requireOrderer(clusterDir, orderer);
   const isUp = runningProcess(clusterDir, orderer) !== null && (await isNatsRunning(clusterDir));
-  if (!isUp) return null;
+  if (!isUp) return [];
   // The login fails if another cluster's NATS server has taken the port.
-  return await describeQuorumRisk(clusterDir, orderer).catch(nullOnCairnError('NOT_AUTHENTICATED'));
+  const surveying = withClusterUser(clusterDir, clientName, surveyAllChannels);
+  return (await surveying.catch(nullOnCairnError('NOT_AUTHENTICATED'))) ?? [];
+}
+
+/** An orderer exits once it has handed over its channels, which can be before their elections end. */
+async function waitForSuccessors(
+  orderer: string,
+  before: readonly ChannelAnswers[],
+  { clusterDir, signal }: CommandSession,
+): Promise<void> {
+  const led = before.filter((survey) => channelStatus(survey).leader === orderer);
+  if (led.length === 0) return;
+  await withClusterUser(clusterDir, clientName, (open) => waitForElections(led, open, signal));
 }
 
 /** Longer than an orderer takes to stop, so that concurrent commands can run in turn. */
@@ -97,12 +116,15 @@ async function stop(
     return resultOf(orderer, stopResultTexts[wasRunning ? 'stopped' : 'notRunning']);
   }
   const stopIfSafe = async (): Promise<Result> => {
-    const risk = force ? null : await stopRisk(clusterDir, orderer);
-    if (risk === null)
-      return stopResultOf(orderer, await stopOrderer(clusterDir, orderer), session);
-    throw cairnError('QUORUM_AT_RISK', {
-      message: `${risk.reason} ${risk.remedy}, or add --force.`,
-    });
+    const surveys = force ? [] : await surveyBeforeStop(clusterDir, orderer);
+    const risk = findQuorumRisk(surveys, orderer);
+    if (risk !== null) {
+      const message = `${risk.reason} ${risk.remedy}, or add --force.`;
+      throw cairnError('QUORUM_AT_RISK', { message });
+    }
+    const result = await stopOrderer(clusterDir, orderer);
+    await waitForSuccessors(orderer, surveys, session);
+    return stopResultOf(orderer, result, session);
   };
   if (force) return await stopIfSafe();
   // Hold the lock so that no other command stops a voter between the quorum check and the stop.
@@ -177,7 +199,7 @@ export const killCommand = defineCommand({
       throw usageError(
         `Only a local orderer can be killed. Run "cairn orderer stop ${orderer}" instead.`,
       );
-    const risk = await stopRisk(clusterDir, orderer);
+    const risk = findQuorumRisk(await surveyBeforeStop(clusterDir, orderer), orderer);
     if (risk !== null && !json) terminal.note(warningLine(risk.reason));
     return stopResultOf(orderer, await stopOrderer(clusterDir, orderer, true), session);
   },

@@ -13,7 +13,9 @@ import {
   planChannels,
   proposeChannel,
   rejectNameConflict,
+  requireLeaders,
   reviewCreation,
+  type SkippedChannel,
 } from '@cairn/cluster';
 import { type ChannelConfig, toHex } from '@cairn/ledger';
 import { writeFile } from '@cairn/platform/files';
@@ -66,6 +68,13 @@ function resultOf(report: CreationReport): Result {
     text: `${tick} ${describeCreation(report)} (${channelId})`,
     notes: [...notes, ...(outcome === 'founded' ? unreachedWarnings(channel, unasked) : [])],
   };
+}
+
+/** For a channel that already existed, `reviewCreation` has waited for a leader. */
+function firstElectionOf(report: CreationReport | SkippedChannel) {
+  if (report.outcome === 'skipped' || report.outcome === 'existed') return [];
+  const { config, block } = report.genesis;
+  return [{ channel: config.channel, channelId: toHex(block.hash), isFirst: true }];
 }
 
 /** Shows everything that an organization agrees to by joining, and the owner of each key. */
@@ -142,5 +151,7 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
       await reviewCreation(report, wish, connection);
     }
     if (failure !== undefined) throw failure;
+    const elections = [...reports.values()].flatMap(firstElectionOf);
+    await requireLeaders(elections, connection, session.signal);
     return {};
   });
