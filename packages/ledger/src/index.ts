@@ -35,6 +35,7 @@ export * from './encoding/canonical-json.ts';
 export * from './encoding/nkey.ts';
 export * from './encoding/uuid.ts';
 export * from './errors.ts';
+export * from './fork-point.ts';
 export * from './limits.ts';
 export * from './names.ts';
 export * from './shared-class.ts';

@@ -1,5 +1,6 @@
 /** Compares the histories of two copies of one ledger, which can differ after a recovery. */
 
+import { type ForkBounds, findForkPoint } from '@cairn/ledger';
 import { nullOnCairnError } from '@cairn/toolkit';
 import type { InfoReply } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
@@ -56,16 +57,16 @@ export async function findFork(
   connection: Connection,
 ): Promise<number | null> {
   const reported = one.info.fence?.forkedAt ?? other.info.fence?.forkedAt ?? null;
-  const differs = await haveDiverged(one, other, connection);
-  if (differs !== true) return differs === null ? reported : null;
-  let [low, high] = [1, Math.min(one.info.height, other.info.height) - 1];
-  while (low < high) {
-    const middle = Math.floor((low + high) / 2);
-    const isAfterFork = await haveDiverged(one, other, connection, middle);
-    // Blocks that cannot be compared must not count as shared.
-    if (isAfterFork === null) return reported ?? low;
-    if (isAfterFork) high = middle;
-    else low = middle + 1;
-  }
-  return low;
+  const height = Math.min(one.info.height, other.info.height);
+  const { low, high } = await new Promise<ForkBounds>((resolve, reject) =>
+    findForkPoint(
+      { low: 1, high: height },
+      (number, done) => haveDiverged(one, other, connection, number).then(done).catch(reject),
+      resolve,
+    ),
+  );
+  const differs = high < height;
+  if (low === high) return differs ? low : null;
+  // Blocks that cannot be compared must not count as shared.
+  return reported ?? (differs ? low : null);
 }

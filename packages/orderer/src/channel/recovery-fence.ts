@@ -20,9 +20,11 @@
  */
 import {
   type Block,
+  type CompareBlocks,
   type ConfigAt,
   checkRecoveryApprovals,
   equalBytes,
+  findForkPoint,
   isRecovery,
   type Node,
   orThrow,
@@ -36,7 +38,6 @@ import { fetchWalkedBlock, type VerifiedConfig } from '../blocks/member-history.
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelProblem } from '../state/problem.ts';
 import { describeFork } from './fork-message.ts';
-import { findForkPoint } from './fork-point.ts';
 import { type CheckedMember, HistoryChecks, type HistoryRecord } from './history-checks.ts';
 
 /** What the fence does to its channel. */
@@ -283,18 +284,17 @@ export class RecoveryFence {
     const high = Math.min(log.height, theirs.number, this.checks.configAfter(common) ?? Infinity);
     const isBlocked = high < log.height || this.#reusesNodeId(member);
     if (isBlocked && this.#state === 'waiting') this.stop(high);
-    const search = {
-      low: common + 1,
-      high,
-      ownHashOf: (number: number) => this.checks.hashOf(number),
-      fetchHashOf: (number: number, done: (hash: Block['hash'] | null) => void) =>
-        number === theirs.number - 1
-          ? done(theirs.previousHash)
-          : fetchWalkedBlock(source, number, (block) => done(block?.hash ?? null)),
+    const compare: CompareBlocks = (number, done) => {
+      const compareWith = (hash: Block['hash'] | undefined): void => {
+        const own = this.checks.hashOf(number);
+        done(hash === undefined || own === null ? null : !equalBytes(hash, own));
+      };
+      if (number === theirs.number - 1) compareWith(theirs.previousHash);
+      else fetchWalkedBlock(source, number, (block) => compareWith(block?.hash));
     };
-    findForkPoint(search, (number) => {
-      missing.search = number === null ? 'due' : 'done';
-      if (number === null || this.#missing !== missing) return;
+    findForkPoint({ low: common + 1, high }, compare, ({ low, high: number }) => {
+      missing.search = low < number ? 'due' : 'done';
+      if (low < number || this.#missing !== missing) return;
       if (isBlocked || number < high) this.stop(number);
       else if (missing.mayResume) this.#resume();
     });
