@@ -195,7 +195,6 @@ export class SignatureThreads implements Signatures {
   #start(): Thread {
     const workerData = this.#findSodium();
     const worker = new Worker(this.#program, { ...inlineWorkerOptions(), workerData });
-    worker.unref();
     const idleTimer = setTimeout(() => this.#retire(thread), IDLE_EXIT_MS).unref();
     const thread: Thread = { worker, idleTimer, tasks: [] };
     this.#threads.add(thread);
