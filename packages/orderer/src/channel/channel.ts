@@ -130,7 +130,7 @@ export class Channel {
   #propose(): void {
     assert(!this.fence.isFenced, 'a fenced copy must not propose');
     // Raft rejects proposals during a leadership transfer, so building a block would be wasted work.
-    if (this.#proposer.isFenced || this.#record.raft.isTransferring) return;
+    if (this.#proposer.isConfigPending || this.#record.raft.isTransferring) return;
     if (this.#nodeChanges.isLeaderLeaving && this.leadership.transferToAny()) return;
     if (!this.#nodeChanges.proposeNext()) this.#proposer.proposeQueued();
   }

@@ -67,7 +67,7 @@ export class NodeChanges {
   get isPending(): boolean {
     const { config } = this.#channel.log.newest.state;
     if (config === this.#settledConfig) return this.joining.hasRequests;
-    if (!this.#proposer.isFenced && nextNodes(config.config, () => true) === null) {
+    if (!this.#proposer.isConfigPending && nextNodes(config.config, () => true) === null) {
       this.#settledConfig = config;
     }
     return true;

@@ -71,7 +71,7 @@ export class Proposer {
   }
 
   /** Whether the log holds a config block that is not applied yet. */
-  get isFenced(): boolean {
+  get isConfigPending(): boolean {
     const { newest, base } = this.#channel.log;
     return newest.state.config.number > base.state.config.number;
   }
@@ -128,7 +128,7 @@ export class Proposer {
    */
   proposeConfig(config: ChannelConfig, approvals: readonly Approval[] = []): boolean {
     const { channelId, crypto, host, log, counters } = this.#channel;
-    assert(!this.isFenced, 'only one configuration change may be pending');
+    assert(!this.isConfigPending, 'only one configuration change may be pending');
     const rejection =
       checkSuccession(log.config, config) ??
       checkApprovals(crypto, channelId, log.configAt, { config, approvals });
