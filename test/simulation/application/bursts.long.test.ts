@@ -395,17 +395,11 @@ scenario(
     // The member accepts streams until it has been without a leader for a while.
     await world.sleep(10_000);
     await channel.block(block);
-    const durationsMs: number[] = [];
     for (let count = 0; count < 30; count++) {
       const startMs = world.nowMs;
       for await (const _ of channel.blocks({ from: block, to: block }));
-      durationsMs.push(world.nowMs - startMs);
+      expect(world.nowMs - startMs).toBeLessThan(250);
     }
-    // The member holds `info` while it checks for a recovery, so the client resends that request once.
-    // Later ones go to the leader.
-    const [slowestMs, secondMs] = durationsMs.sort((left, right) => right - left);
-    expect(slowestMs).toBeLessThan(750);
-    expect(secondMs).toBeLessThan(250);
   },
 );
 

@@ -64,7 +64,6 @@ type Handle = ServiceEndpoint['handle'];
 type IsForChannel = (request: ServiceRequest) => boolean;
 
 const always: IsForChannel = () => true;
-const never: IsForChannel = () => false;
 
 /** A client that takes this orderer for the leader wants the channel's answer. */
 const isDetour: IsForChannel = (request) => request.header(headerNames.detour) !== undefined;
@@ -220,17 +219,9 @@ export class ChannelEndpoints {
     const transaction = this.#readHandler('fetch', always, (request) =>
       handleTransaction(this.#context, request),
     );
-    const openStream = this.#readHandler('deliver', always, (request) =>
+    const deliver = this.#readHandler('deliver', always, (request) =>
       this.#deliver.handle(request),
     );
-    const rejectStream = this.#readHandler('deliver', never, (request) =>
-      this.#deliver.rejectAsBehind(request),
-    );
-    // A rejection is safe without the checks, which would only keep the reader from another member.
-    const deliver: Handle = (request) =>
-      this.#held.isHolding && this.#deliver.isBehind(request)
-        ? rejectStream(request)
-        : openStream(request);
     const info = this.#handler(always, (request) => handleInfo(this.#context, request));
     return [
       { name: 'fetch', subject: subjects.fetch(name), handle: fetch },

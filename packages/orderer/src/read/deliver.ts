@@ -164,23 +164,6 @@ export class DeliverEndpoint {
     });
   }
 
-  /** Returns whether the stream would end before its first block, because there is no leader. */
-  isBehind(request: ServiceRequest): boolean {
-    const { channel } = this.#context;
-    const parsed = readDeliverRequest(request.payload);
-    if (parsed === null || refersToNewest(parsed)) return false;
-    const { start } = parsed;
-    const isLacking = typeof start === 'number' && start >= channel.visible.height;
-    return isLacking && isLeaderless(channel);
-  }
-
-  /** Ends a stream for which `isBehind` was true. Sends no block, even if one has arrived since. */
-  rejectAsBehind(request: ServiceRequest): void {
-    // `handle` ends the stream with the numbered last message that readers expect.
-    if (this.isBehind(request)) this.handle(request);
-    else this.#reject(request, 'NO_LEADER', MAY_BE_BEHIND_MESSAGE);
-  }
-
   #begin(
     request: ServiceRequest,
     reader: StreamReader,
