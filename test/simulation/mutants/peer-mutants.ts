@@ -67,7 +67,7 @@ export const peerMutants: readonly Mutant[] = [
     name: 'vote request before the handshake',
     does: 'a vote request is sent although its receiver will drop it, and is not retried',
     file: 'packages/orderer/src/peers/outbound.ts',
-    find: "return isVote(message) && to.state === 'silent';",
+    find: "return isVote(message) && to.state === 'new';",
     replace: 'return false;',
     expects: ['scenario'],
     scenario: 'asked early',

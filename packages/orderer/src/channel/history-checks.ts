@@ -25,8 +25,6 @@ import { type ChannelRecord, ownNodeIn } from '../state/channel-record.ts';
 
 /** The minimum interval between two checks of a member, unless it claims a higher rank. */
 const CHECK_INTERVAL_MS = 500;
-/** A failover ends sooner, and so causes no checks. */
-const LEADERLESS_MS_MIN = 1_000;
 /** Forged blocks can make a walk very long, so `checkAll` waits no longer than this for one. */
 const WALK_ELECTIONS_MAX = 10;
 /** This limit exceeds the number of members. It bounds memory if frames arrive under many names. */
@@ -66,6 +64,8 @@ export type HistoryRecord = Pick<
   | 'link'
   | 'host'
   | 'orderer'
+  | 'raft'
+  | 'nodes'
   | 'leader'
   | 'peers'
 >;
@@ -184,25 +184,26 @@ export class HistoryChecks {
 
   /** The members that may have a different history, because Raft hears nothing from them. */
   get membersOutOfStep(): readonly string[] {
-    const { log, leader, peers } = this.#channel;
-    if (this.#isFollowing) return [];
-    const isHeard = (id: MemberId) => (leader.isSelf ? peers.isActive(id) : peers.isReachable(id));
+    const { log, peers } = this.#channel;
+    if (this.#followedName !== null) return [];
     const { nodes } = log.config;
     return this.#otherNames.filter(
-      (name) => !nodes.some((node) => node.name === name && isHeard(node.id as MemberId)),
+      (name) => !nodes.some((node) => node.name === name && peers.isReachable(node.id as MemberId)),
     );
   }
 
   /** The members that a follower knows nothing about, because it hears only from its leader. */
   get otherFollowers(): readonly string[] {
-    if (!this.#isFollowing) return [];
-    const { name: leaderName } = this.#channel.leader;
-    return this.#otherNames.filter((name) => name !== leaderName);
+    const followed = this.#followedName;
+    return followed === null ? [] : this.#otherNames.filter((name) => name !== followed);
   }
 
-  get #isFollowing(): boolean {
-    const { leader, peers } = this.#channel;
-    return !leader.isSelf && !leader.isMissingFor(LEADERLESS_MS_MIN, peers);
+  /** The latest leader counts while it is reachable, so that a failover causes no checks. */
+  get #followedName(): string | null {
+    const { leader, peers, raft, nodes } = this.#channel;
+    const { latest } = leader;
+    const isFollowing = latest !== null && latest !== raft.id && peers.isReachable(latest);
+    return isFollowing ? nodes.nameOf(latest) : null;
   }
 
   get #otherNames(): string[] {

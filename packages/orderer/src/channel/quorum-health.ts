@@ -1,6 +1,7 @@
 /** Reports whether a quorum of a channel's voters is responding, up to date and able to write. */
-import { type MemberId, majorityOf } from '@cairn/raft';
+import type { MemberId } from '@cairn/raft';
 import type { ChannelRecord } from '../state/channel-record.ts';
+import { holdsForQuorum } from '../state/raft-configuration.ts';
 
 export class QuorumHealth {
   readonly #channel;
@@ -51,11 +52,7 @@ export class QuorumHealth {
     );
   }
 
-  /** Returns whether `test` holds for a majority of voters (of both sets during a joint change). */
   holdsForQuorum(test: (id: MemberId) => boolean): boolean {
-    const { voters, outgoing } = this.#channel.raft.status.conf;
-    return [voters, outgoing].every(
-      (ids) => ids.length === 0 || ids.filter(test).length >= majorityOf(ids.length),
-    );
+    return holdsForQuorum(this.#channel.raft.status.conf, test);
   }
 }

@@ -87,10 +87,7 @@ export class RecoveryFence {
 
   constructor(
     record: HistoryRecord &
-      Pick<
-        ChannelRecord,
-        'store' | 'raft' | 'nodes' | 'visible' | 'recoveries' | 'state' | 'problem'
-      >,
+      Pick<ChannelRecord, 'store' | 'visible' | 'recoveries' | 'state' | 'problem'>,
     channel: FencedChannel,
   ) {
     this.#record = record;

@@ -129,7 +129,7 @@ export class Outbound {
    */
   #mustWait(to: Peer, message: Message): boolean {
     if (isPromise(message) && !this.#deps.starts.mayPromise(to)) return true;
-    return isVote(message) && to.state === 'silent';
+    return isVote(message) && to.state === 'new';
   }
 
   /**

@@ -6,7 +6,7 @@
  *
  *   state  | entered when                          | must wait           | accepted
  *   ------ | ------------------------------------- | ------------------- | ------------------------
- *   silent | a configuration first lists the peer  | pre-votes, promises | challenges and responses
+ *   new    | a configuration first lists the peer  | pre-votes, promises | challenges and responses
  *   open   | the peer responds to the challenge    | promises            | each frame, once
  *          | (`Arrivals.classify`)                 |                     |
  *   bound  | the peer confirms that it stored this | nothing             | each frame, once
@@ -24,7 +24,7 @@ import type { Ports } from '../ports.ts';
 import { Arrivals } from './arrivals.ts';
 import { PeerClock } from './peer-clock.ts';
 
-export type PeerState = 'silent' | 'open' | 'bound';
+export type PeerState = 'new' | 'open' | 'bound';
 
 /** Stands in for the round trip to a peer that has not replied since this process started. */
 const ASSUMED_ROUND_TRIP_MS = 50;
@@ -77,12 +77,12 @@ export class Peer {
 
   get state(): PeerState {
     if (this.hasStoredStart) return 'bound';
-    return this.arrivals.isOpen ? 'open' : 'silent';
+    return this.arrivals.isOpen ? 'open' : 'new';
   }
 
   /** Whether the peer's process has sent a heartbeat frame recently. */
   get isHeard(): boolean {
-    return this.state !== 'silent' && isHeard(this.silentSeconds);
+    return this.state !== 'new' && isHeard(this.silentSeconds);
   }
 
   /**

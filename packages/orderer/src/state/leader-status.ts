@@ -1,6 +1,6 @@
 /** Tracks which member leads a channel and since when, and counts elections and leader changes. */
 import type { OrdererName } from '@cairn/ledger';
-import { NO_MEMBER, type RaftEvent } from '@cairn/raft';
+import { type MemberId, NO_MEMBER, type RaftEvent } from '@cairn/raft';
 import type { ChannelCounters } from '../telemetry.ts';
 import type { PeerActivity, RaftGroup } from './peer-activity.ts';
 import type { ChannelState } from './problem.ts';
@@ -10,6 +10,8 @@ export class LeaderStatus {
   sinceMs = 0;
   /** Whether the leader is transferring leadership to this orderer. */
   isTransferTarget = false;
+  /** The current leader, or else the previous one. Null if none has been known since the start. */
+  latest: MemberId | null = null;
   readonly #channel: RaftGroup;
   readonly #state: () => ChannelState;
   /** Uses the monotonic clock, because the wall clock can jump backwards. */
@@ -58,6 +60,7 @@ export class LeaderStatus {
       this.#lostAtMs = clock.monotonicMs();
       return;
     }
+    this.latest = event.to;
     // Each term has one leader, so rediscovering the leader of the same term is not a change.
     if (this.#term !== 0 && raft.term > this.#term) counters.leaderChanges += 1;
     this.#term = raft.term;

@@ -6,14 +6,14 @@
  * Raft resets its own activity flags at every quorum check, so every member briefly looks inactive
  * afterwards. The sliding window used here has no such gap.
  */
-import { votersOf } from '@cairn/ledger';
-import { type MemberId, type Message, majorityOf, type RaftCore } from '@cairn/raft';
+import type { MemberId, Message, RaftCore } from '@cairn/raft';
 import type { ChainLog } from '../blocks/chain-log.ts';
 import type { ChannelBlocks } from '../blocks/channel-blocks.ts';
 import type { KnownNodes } from '../blocks/known-nodes.ts';
 import type { Clock } from '../ports.ts';
 import { CommitHistory } from './commit-history.ts';
 import type { ChannelLink } from './orderer-services.ts';
+import { holdsForQuorum } from './raft-configuration.ts';
 
 /** The part of `ChannelRecord` that describes the members and Raft's view of them. */
 export interface RaftGroup {
@@ -32,8 +32,13 @@ export interface RaftGroup {
 const TRACKED_MEMBERS_MAX = 64;
 /** Work is stalled after this many election timeouts without progress, and at least as many seconds. */
 const STALL_ELECTIONS = 5;
-/** A recovery needs a silence at least this long, because it waits until `isReachable` is false. */
-const CUT_OFF_ELECTIONS = 3;
+
+/**
+ * Returns the number of election timeouts without a message after which a member is unreachable.
+ * Without a leader, members exchange only vote messages, which can be two election timeouts apart,
+ * and a member sends nothing while it writes its vote.
+ */
+const electionsUntilUnreachable = (electionsToWrite = 1): number => 1 + 2 * electionsToWrite;
 
 export class PeerActivity {
   readonly #channel: RaftGroup;
@@ -77,20 +82,21 @@ export class PeerActivity {
     this.#activeAtMs[at] = nowMs;
     // The limit keeps the count of the voters off the path of most messages.
     const isDue = nowMs - this.#inContactAtMs > this.#channel.log.config.raft.tickMs;
-    if (isDue && (member === this.#channel.raft.leader || this.#isQuorumActive))
+    if (isDue && (member === this.#channel.raft.leader || this.#hasActiveQuorum()))
       this.#inContactAtMs = nowMs;
   }
 
-  get #isQuorumActive(): boolean {
-    const voters = votersOf(this.#channel.log.config);
-    const active = voters.filter(({ id }) => this.isActive(id as MemberId));
-    return active.length >= majorityOf(voters.length);
+  #hasActiveQuorum(): boolean {
+    return holdsForQuorum(this.#channel.raft.status.conf, (id) => this.isActive(id));
   }
 
-  /** A sole voter receives nothing, but is a quorum by itself. */
+  /**
+   * Returns whether the others may find this orderer unreachable, which a recovery requires. A sole
+   * voter receives nothing, but is a quorum by itself.
+   */
   #isCutOff(nowMs: number): boolean {
-    const isSilent = nowMs - this.#inContactAtMs > CUT_OFF_ELECTIONS * this.electionTimeoutMs;
-    return isSilent && !this.#isQuorumActive;
+    const limitMs = electionsUntilUnreachable() * this.electionTimeoutMs;
+    return nowMs - this.#inContactAtMs > limitMs && !this.#hasActiveQuorum();
   }
 
   /**
@@ -185,12 +191,9 @@ export class PeerActivity {
     return this.#channel.raft.status.conf.voters.filter((id) => this.takesPart(id)).length;
   }
 
-  /**
-   * Replaces `isActive` while there is no leader. Members then exchange only vote messages, which can
-   * be two election timeouts apart, and a member is silent while it writes its vote.
-   */
+  /** Replaces `isActive` while there is no leader, and wherever a failover must not count. */
   isReachable(member: MemberId): boolean {
-    return this.isActive(member, 1 + 2 * this.electionsToWrite(member));
+    return this.isActive(member, electionsUntilUnreachable(this.electionsToWrite(member)));
   }
 
   get reachableVoters(): number {

@@ -16,6 +16,7 @@ import {
   type ConfState,
   type Entry,
   type MemberId,
+  majorityOf,
   toMemberId,
 } from '@cairn/raft';
 
@@ -27,6 +28,13 @@ export function confStateOf(config: ChannelConfig): ConfState {
     learners: conf.learners.map(toMemberId),
     learnersNext: conf.learnersNext.map(toMemberId),
   };
+}
+
+/** Returns whether `test` holds for a majority of voters (of both sets during a joint change). */
+export function holdsForQuorum(conf: ConfState, test: (id: MemberId) => boolean): boolean {
+  const holdsFor = (ids: readonly MemberId[]) =>
+    ids.length === 0 || ids.filter(test).length >= majorityOf(ids.length);
+  return holdsFor(conf.voters) && holdsFor(conf.outgoing);
 }
 
 /** Returns a function that computes the Raft configuration change for a config entry. */
