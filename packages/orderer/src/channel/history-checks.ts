@@ -1,6 +1,6 @@
 /**
  * Reads the other members' histories, so that this orderer learns of a recovery that it lacks.
- * `recovery-fence.ts` acts on the results.
+ * `recovery-fence.ts` acts on the results, and `peers/unknown-peer-keys.ts` takes keys from them.
  *
  * The histories come from ordinary `fetch` requests. Raft cannot deliver them, because two histories
  * can give one node id to different orderers, and each side then drops the other's frames.
@@ -44,6 +44,11 @@ interface Check {
   hasReportedInvalid: boolean;
 }
 
+interface Reader {
+  readonly name: string;
+  readonly done: (history: MemberHistory | null) => void;
+}
+
 export interface CheckedMember {
   readonly name: string;
   readonly history: MemberHistory;
@@ -76,6 +81,7 @@ export class HistoryChecks {
   readonly #checks = new Map<string, Check>();
   /** The committed configurations, oldest first. */
   readonly #configs: ConfigAt[];
+  #readers: readonly Reader[] = [];
   #onAllChecked: ((hasTimedOut: boolean) => void) | null = null;
   #timer: Cancellable | null = null;
   #isClosed = false;
@@ -180,6 +186,7 @@ export class HistoryChecks {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
+    for (const { name } of this.#readers) this.#notifyReaders(name, null);
   }
 
   /** The members that may have a different history, because Raft hears nothing from them. */
@@ -222,6 +229,19 @@ export class HistoryChecks {
     this.check(name);
   }
 
+  /** Checks a member, or joins the check that is under way. Passes null if that yields no history. */
+  read(name: string, done: Reader['done']): void {
+    if (this.#isClosed) return done(null);
+    this.#readers = [...this.#readers, { name, done }];
+    this.check(name);
+  }
+
+  #notifyReaders(name: string, history: MemberHistory | null): void {
+    const readers = this.#readers.filter((reader) => reader.name === name);
+    this.#readers = this.#readers.filter((reader) => reader.name !== name);
+    for (const { done } of readers) done(history);
+  }
+
   /** Reads a member's history, unless that is under way. */
   check(name: string): void {
     const { clock } = this.#channel;
@@ -237,13 +257,16 @@ export class HistoryChecks {
       if (result === 'invalid') this.#reportInvalid(name, check);
       const { claimedRank } = check;
       const history = typeof result === 'string' ? null : this.#withoutApplied(result);
+      this.#notifyReaders(name, history);
       if (history !== null) this.#onChecked({ name, history, claimedRank, source });
       this.#endWaitIfDue();
     };
     fetchWalkedBlock(source, 'config', (latest) => {
+      if (check.stage !== 'requested') return;
       // A reply to any of the open requests will do, but only the latest can show that there is none.
-      if (check.stage !== 'requested' || (latest === null && request !== check.requests)) return;
-      if (latest === null) return end('unavailable');
+      // Readers do not wait for that, because held requests can keep replacing the latest one.
+      if (latest === null)
+        return request === check.requests ? end('unavailable') : this.#notifyReaders(name, null);
       const { cached } = check;
       if (cached !== null && equalBytes(cached.hash, latest.hash)) return end(cached.history);
       check.stage = 'walking';
@@ -267,7 +290,7 @@ export class HistoryChecks {
    * otherwise look like a fork. Returns null if a local block is unreadable.
    */
   #withoutApplied({ common, later }: MemberHistory): MemberHistory | null {
-    const local = later.map(({ block }) => this.localConfigOf(block));
+    const local = later.map(({ block }) => this.#localConfigOf(block));
     if (local.includes('unreadable')) return null;
     const applied = local.filter((config) => typeof config === 'object');
     return { common: applied.at(-1) ?? common, later: later.slice(applied.length) };
@@ -283,11 +306,11 @@ export class HistoryChecks {
       crypto,
       channelId,
       fetch: (block, done) => link.fetchBlock(name, block, (reply) => this.#run(() => done(reply))),
-      localConfigOf: (block) => this.localConfigOf(block),
+      localConfigOf: (block) => this.#localConfigOf(block),
     };
   }
 
-  localConfigOf({ header, hash }: Block): ConfigAt | 'unreadable' | undefined {
+  #localConfigOf({ header, hash }: Block): ConfigAt | 'unreadable' | undefined {
     if (header.number > this.#channel.log.configAt.number) return undefined;
     const config = this.#configs.findLast(({ number }) => number === header.number);
     if (config === undefined) return undefined;

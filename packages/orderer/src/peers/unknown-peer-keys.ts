@@ -2,15 +2,19 @@
  * Learns the keys of orderers that joined a channel while this orderer was offline.
  *
  * Their frames cannot be authenticated, because no local configuration lists them. This orderer
- * therefore fetches their latest config block, walks back to a configuration that it knows, and
- * verifies forward from there, as clients do. The result is used only for keys. Blocks still arrive
- * through Raft.
+ * therefore takes the keys from their verified histories (`channel/history-checks.ts`). Blocks still
+ * arrive through Raft.
  */
 
 import type { Hash } from '@cairn/ledger';
 import type { CatalogEntry } from '@cairn/store';
 import { NORMAL_LAG_MAX, rankOf } from '@cairn/transport';
-import { fetchWalkedBlock, type HistorySource, readHistory } from '../blocks/member-history.ts';
+import {
+  fetchWalkedBlock,
+  type HistorySource,
+  type MemberHistory,
+  readHistory,
+} from '../blocks/member-history.ts';
 import type { Channel } from '../channel/channel.ts';
 import type { Fetch } from '../fetch-result.ts';
 import type { OrdererRecord } from './orderer-record.ts';
@@ -102,29 +106,40 @@ export class UnknownPeerKeys {
 
   #learnFrom(
     orderer: string,
-    { name, channelId }: ChannelRef,
+    channelRef: ChannelRef,
     channel: Channel | undefined,
     next: () => void,
   ): void {
-    // If the channel's local data is unreadable, the walk ends at block 0.
-    const applied = channel?.configAt.number ?? 0;
+    const learn = (history: MemberHistory | null): void => {
+      // The keys of a history that branches off earlier may have been retired here.
+      if (history === null || history.common.number < (channel?.configAt.number ?? 0))
+        return next();
+      const latest = history.later.at(-1);
+      if (latest === undefined && channel !== undefined) return next();
+      const config = latest?.config ?? history.common;
+      const rank = rankOf(latest?.block.header.term ?? 0);
+      this.#table.learn(channelRef.name, { channelId: channelRef.channelId, config, rank });
+      next();
+    };
+    if (channel === undefined) this.#readUnopened(orderer, channelRef, learn);
+    else channel.fence.checks.read(orderer, learn);
+  }
+
+  /** The channel's local data is unreadable, so the walk ends at block 0. */
+  #readUnopened(
+    orderer: string,
+    { name, channelId }: ChannelRef,
+    done: (history: MemberHistory | null) => void,
+  ): void {
     const source: HistorySource = {
       crypto: this.#orderer.crypto,
       channelId: channelId as Hash,
       fetch: (block, take) => this.#fetch(orderer, name, `${block}`, take),
-      localConfigOf: (block) => channel?.fence.checks.localConfigOf(block),
+      localConfigOf: () => undefined,
     };
     fetchWalkedBlock(source, 'config', (latest) => {
-      const isOld = channel !== undefined && (latest?.header.number ?? 0) <= applied;
-      if (latest === null || isOld) return next();
-      readHistory(source, latest, (history) => {
-        // The keys of a history that branches off earlier may have been retired here.
-        if (typeof history !== 'string' && history.common.number >= applied) {
-          const config = history.later.at(-1)?.config ?? history.common;
-          this.#table.learn(name, { channelId, config, rank: rankOf(latest.header.term) });
-        }
-        next();
-      });
+      if (latest === null) return done(null);
+      readHistory(source, latest, (history) => done(typeof history === 'string' ? null : history));
     });
   }
 }

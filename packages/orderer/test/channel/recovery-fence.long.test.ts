@@ -637,6 +637,27 @@ describe('the checks', () => {
     expect(countRequests(cluster, 30_000)).toBeLessThanOrEqual(2 * (30 + 2 * 10));
   });
 
+  test('tell a reader that a member is silent, although held requests keep querying it', () => {
+    const cluster = startCluster({ seed: 14 });
+    isolate(cluster, A);
+    cluster.world.runFor(5_000);
+    const histories: unknown[] = [];
+    cluster.channelOf(A).fence.checks.read(B, (history) => histories.push(history));
+    for (let round = 0; round < 30; round++) {
+      cluster.request(subjects.fetchFrom(CHANNEL, A), '1', { [headerNames.detour]: 'true' });
+      cluster.world.runFor(100);
+    }
+    expect(histories).toEqual([null]);
+  });
+
+  test('tell a reader when the channel closes', () => {
+    const { checks } = startCluster({ seed: 14 }).channelOf(A).fence;
+    const histories: unknown[] = [];
+    checks.read(B, (history) => histories.push(history));
+    checks.close();
+    expect(histories).toEqual([null]);
+  });
+
   test('delay a start by at most one election timeout if a member is frozen', () => {
     const cluster = startCluster({ seed: 14 });
     isolate(cluster, SURVIVOR);
