@@ -1,5 +1,6 @@
 /** Scenarios in which members without a recovery compete with members that know of it. */
 import { utf8 } from '@cairn/ledger';
+import type { MemoryBus } from '@cairn/testing/memory';
 import { headerNames, jsonIn, RECOVERY_TERM_INCREMENT, type RecoverReply } from '@cairn/transport';
 import { subjects } from '../world/cluster.ts';
 import { CHANNEL, dropping, type Harness } from './harness.ts';
@@ -7,6 +8,8 @@ import type { Scenario } from './scenario.ts';
 
 const OLD = ['orderer1', 'orderer2'];
 const SURVIVOR = 'orderer3';
+/** After this long, the members of a new cluster have measured their round trips. */
+const FIRST_POLL_MS = 4_000;
 
 /** Stops the old members, and recovers the channel on the survivor. */
 function loseMajority(harness: Harness): void {
@@ -37,6 +40,7 @@ function recoverOnSurvivor(harness: Harness): void {
 function loseRunningLeader(harness: Harness, vanish: () => void): void {
   harness.allowedErrors.add('CHANNEL_FORKED');
   harness.begin();
+  harness.run(FIRST_POLL_MS);
   harness.crash(SURVIVOR);
   harness.committed('lost', 'orderer1');
   harness.run(500);
@@ -60,6 +64,45 @@ function checkFormerLeader(harness: Harness, reappear: () => void): void {
   harness.until('the former leader replies', () => statuses.length > 0 && !!resubmission.reply);
   harness.check(statuses[0] !== 200, 'it does not confirm the abandoned transaction');
   harness.check(resubmission.reply?.status !== 200, 'it does not repeat the abandoned receipt');
+}
+
+/** Returns how long a read takes, or infinity if it fails. */
+function timeRead(harness: Harness, bus: MemoryBus, subject: string, body: string): number {
+  const { world } = harness.cluster;
+  const startMs = world.nowMs;
+  const outcomes: boolean[] = [];
+  const options = { timeoutMs: 5_000, headers: { [headerNames.detour]: 'true' } };
+  bus.request(subject, utf8(body), options, (outcome) =>
+    outcomes.push(outcome.kind === 'reply' && Object(jsonIn(outcome.message)).status === 200),
+  );
+  harness.until('the read ends', () => outcomes.length > 0);
+  return outcomes[0] ? world.nowMs - startMs : Number.POSITIVE_INFINITY;
+}
+
+/** Pauses all other members, which stay connected, and reads from the survivor for 20 seconds. */
+function checkReadsBesideHungMajority(harness: Harness, survivor: string): void {
+  const { cluster } = harness;
+  for (const name of harness.names) cluster.network.addDelay(name, 10);
+  harness.begin();
+  harness.run(FIRST_POLL_MS);
+  for (const name of harness.names) if (name !== survivor) harness.node(name).pause();
+  const subject = subjects.fetchFrom(CHANNEL, survivor);
+  const [bus, rival] = [cluster.connectClient('reader'), cluster.connectClient('rival')];
+  const outageMs = cluster.world.nowMs;
+  // These reads keep a check under way, so that the measured ones must also wait for the next check.
+  const readInBackground = (): void => {
+    const options = { timeoutMs: 5_000, headers: { [headerNames.detour]: 'true' } };
+    rival.request(subject, utf8('1'), options, () => {});
+    if (cluster.world.nowMs < outageMs + 25_000) cluster.world.in(40, readInBackground);
+  };
+  readInBackground();
+  harness.run(5_000);
+  for (let count = 0; cluster.world.nowMs < outageMs + 25_000; count++) {
+    const body = count % 2 === 0 ? '1' : 'transaction warm';
+    const tookMs = timeRead(harness, bus, subject, body);
+    harness.check(tookMs <= 250, `the read "${body}" is served within 250 ms, not ${tookMs}`);
+  }
+  harness.finish();
 }
 
 export const recoveryScenarios: readonly Scenario[] = [
@@ -93,6 +136,29 @@ export const recoveryScenarios: readonly Scenario[] = [
       });
       checkFormerLeader(harness, () => harness.pass());
     },
+  },
+  {
+    key: 'distant former leader',
+    name: 'a distant leader that was cut off waits long enough to learn of the recovery',
+    play(harness) {
+      const { network } = harness.cluster;
+      network.addDelay(SURVIVOR, 100);
+      loseRunningLeader(harness, () => {
+        network.setCut('orderer1', SURVIVOR, true);
+        network.setCut(SURVIVOR, 'orderer1', true);
+      });
+      checkFormerLeader(harness, () => harness.pass());
+    },
+  },
+  {
+    key: 'hung followers',
+    name: 'a leader serves stored blocks within 250 ms once its followers have hung for 5 s',
+    play: (harness) => checkReadsBesideHungMajority(harness, 'orderer1'),
+  },
+  {
+    key: 'hung majority',
+    name: 'a follower serves stored blocks within 250 ms once the other members have hung for 5 s',
+    play: (harness) => checkReadsBesideHungMajority(harness, SURVIVOR),
   },
   {
     key: 'old candidate',
