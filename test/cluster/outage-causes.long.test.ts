@@ -131,7 +131,7 @@ async function startGateway(cluster: TestCluster): Promise<string> {
 const causeOfError = (error: CairnError) => ((error.cause ?? error) as CairnError).code;
 const causeOfReply = ({ error }: Partial<Rejection>) => error?.cause ?? error?.code ?? null;
 
-/** Opens an event stream. `latestCause` returns the cause in its latest `waiting` event. */
+/** Opens an event stream, and returns a function that gives the cause in its latest `waiting` event. */
 async function watchStream(url: string) {
   const { body } = await fetch(url);
   let text = '';
@@ -141,12 +141,10 @@ async function watchStream(url: string) {
     },
   });
   body!.pipeTo(collect).catch(() => {});
-  const hasBlock = () => /^event: (block|transactions)$/m.test(text);
-  const latestCause = () => {
+  return () => {
     const latest = [...text.matchAll(/^event: waiting\n(?:id: .*\n)?data: (.*)\n\n/gm)].at(-1);
     return latest === undefined ? null : causeOfReply(JSON.parse(latest[1]!));
   };
-  return { hasBlock, latestCause };
 }
 
 test.each(outages)('if $name, the cause is $cause', { timeout: 120_000 }, async (outage) => {
@@ -174,12 +172,10 @@ test.each(outages)('if $name, the cause is $cause', { timeout: 120_000 }, async 
     expect(logged && causeOfReply(logged.refusal)).toBe(library);
     return { library, json: logged && (logged.cause ?? logged.code), rest: causeOfReply(reply) };
   };
+  expect(await submit()).toEqual({ library: null, json: null, rest: null });
   const streams = await Promise.all(
     ['transaction-events', 'events'].map((route) => watchStream(`${url}/${route}`)),
   );
-  expect(await submit()).toEqual({ library: null, json: null, rest: null });
-  // A stream that has not reached an orderer yet would end instead of waiting.
-  await until('both streams deliver a block', () => streams.every(({ hasBlock }) => hasBlock()));
   const leader = await cluster.waitForLeader();
 
   await outage.start(
@@ -199,6 +195,6 @@ test.each(outages)('if $name, the cause is $cause', { timeout: 120_000 }, async 
       .then((verdict) => verdict.cause, causeOfError);
   await expect.poll(readStatus, { timeout: 30_000 }).toBe(status);
   await expect
-    .poll(() => streams.map(({ latestCause }) => latestCause()), { timeout: 30_000 })
+    .poll(() => streams.map((latest) => latest()), { timeout: 30_000 })
     .toEqual([stream, stream]);
 });

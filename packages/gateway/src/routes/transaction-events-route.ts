@@ -1,5 +1,5 @@
 /** The route that streams verified transactions as Server-Sent Events. */
-import { type ChannelClient, KEY_PATTERN } from '@cairn/client';
+import { type ChannelClient, type FollowOptions, KEY_PATTERN, type Place } from '@cairn/client';
 import { BLOCK_BYTES_MAX } from '@cairn/ledger';
 import { CairnError, cairnError } from '@cairn/transport';
 import { z } from 'zod';
@@ -73,22 +73,20 @@ function streamTransactions(context: RouteContext, request: RouteRequest): Promi
   }
   return admitStream(context, request, (stream) =>
     context.channels.use(parseChannel(request), async (channel) => {
-      const format = transactionFormat(channel, keyPrefix);
-      try {
-        const located = await findStartPosition(channel, start, request);
-        const events = new EventCursor(channel, format, located, stream);
-        return eventStreamResponse(events, null, stream, () => events.explainSilence());
-      } catch (error) {
-        // EventSource stops after an error status, but reconnects after a stream that ends.
+      const located = await findStartPosition(channel, start, request).catch((error: unknown) => {
+        // EventSource stops after an error status, so a consumer that resumes waits in the stream.
         if (typeof start !== 'object' || !hasCode(error, 'NO_LEADER')) throw error;
-        return eventStreamResponse(only(format.waiting(error.refusal, start)), null, stream);
-      }
+        return startUnchecked(channel, start, error, request);
+      });
+      const events = new EventCursor(
+        channel,
+        transactionFormat(channel, keyPrefix),
+        located,
+        stream,
+      );
+      return eventStreamResponse(events, null, stream, () => events.explainSilence());
     }),
   );
-}
-
-async function* only(event: string): AsyncGenerator<string> {
-  yield event;
 }
 
 const hasCode = (error: unknown, code: CairnError['code']): error is CairnError =>
@@ -122,10 +120,23 @@ async function findStartPosition(
   const hash = await readHash().catch((error: unknown) => {
     if (!hasCode(error, 'BLOCK_NOT_FOUND')) throw error;
   });
-  if (hash !== start.hash) {
-    // The library's error tells a re-created channel from blocks that a recovery discarded.
-    for await (const _ of channel.followTransactions({ from: start, signal: reading.signal }))
-      break;
-  }
+  if (hash !== start.hash) await requirePosition(channel, { from: start, signal: reading.signal });
   return { position: start, height };
+}
+
+/** Other streams may share the height, so it never comes from the unchecked position. */
+async function startUnchecked(
+  channel: ChannelClient,
+  position: Place,
+  outage: CairnError,
+  { reading }: RouteRequest,
+): Promise<StreamStart> {
+  const { height } = await channel.info(reading);
+  const run = (options: FollowOptions) => requirePosition(channel, { ...options, from: position });
+  return { position, height, pendingCheck: { outage, run } };
+}
+
+/** The library's error tells a re-created channel from blocks that a recovery discarded. */
+async function requirePosition(channel: ChannelClient, options: FollowOptions): Promise<void> {
+  for await (const _ of channel.followTransactions(options)) break;
 }

@@ -20,7 +20,11 @@ export interface LoggedBlock extends Position {
   readonly memoryBytes: number;
 }
 
-export type SourceOptions = Pick<FollowOptions, 'from' | 'until' | 'onConnectionChange'>;
+/** The response has already begun, so a source must also outlast an outage at its own start. */
+export interface SourceOptions
+  extends Pick<FollowOptions, 'from' | 'until' | 'onConnectionChange'> {
+  readonly waitForOrderers: true;
+}
 
 export class BlockLog<Block extends LoggedBlock> {
   readonly blocks: Block[] = [];
@@ -74,7 +78,7 @@ export class BlockLog<Block extends LoggedBlock> {
     };
     const options = { from: this.height, until: this.#unused.signal, onConnectionChange };
     try {
-      for await (const block of follow(options)) {
+      for await (const block of follow({ ...options, waitForOrderers: true })) {
         if (this.#unused.signal.aborted) return;
         this.#append(block);
         for (const wake of this.#streams) wake();

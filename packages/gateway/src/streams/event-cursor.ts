@@ -5,8 +5,8 @@
  * Invariant: a cursor that waits holds only its position and the memory that it has reserved. It is
  * not a generator, because a suspended generator would keep its last block and event alive.
  */
-import type { CairnError, ChannelClient } from '@cairn/client';
-import type { Rejection } from '@cairn/transport';
+import type { ChannelClient } from '@cairn/client';
+import { CairnError, type Rejection } from '@cairn/transport';
 import { disconnection } from '../disconnection.ts';
 import { BlockLog, type LoggedBlock, type Position, type SourceOptions } from './block-log.ts';
 import { CHUNK_CHARACTERS_MAX, endOfEvents, type OpenStream } from './event-stream.ts';
@@ -46,6 +46,14 @@ export interface StreamStart {
   readonly position: Position;
   /** The number of blocks that are known to exist. */
   readonly height: number;
+  /** Set if an outage has prevented the check of the position. */
+  readonly pendingCheck?: PendingCheck;
+}
+
+interface PendingCheck {
+  readonly outage: CairnError;
+  /** Waits out the outage, and rejects if the position is not in the channel. */
+  run(options: Omit<SourceOptions, 'from'>): Promise<void>;
 }
 
 interface Reader<Block> {
@@ -70,6 +78,9 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
   #hasHadTurn = false;
   #patienceMs = READER_IDLE_MS;
   #position: Position;
+  #pendingCheck: PendingCheck | null;
+  /** Why the position has not been checked yet. Null until that has been reported. */
+  #startOutage: CairnError | null = null;
   #isReported = false;
   #progressDueAtMs = 0;
   /** Memory that has been reserved for the next events. */
@@ -84,13 +95,14 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
   constructor(
     channel: ChannelClient,
     format: EventFormat<Block>,
-    { position, height }: StreamStart,
+    { position, height, pendingCheck }: StreamStart,
     stream: Omit<OpenStream, 'close'>,
   ) {
     this.#channel = channel;
     this.#format = format;
     this.#stream = stream;
     this.#position = position;
+    this.#pendingCheck = pendingCheck ?? null;
     this.#log = this.#joinLog(height);
     const leave = (): void => {
       this.#log.leave(this.#wake);
@@ -130,7 +142,7 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
    * `next` is pending, because the event may report the position after all earlier events.
    */
   explainSilence(): string | null {
-    const reason = this.#reader?.outage ?? this.#log.outage;
+    const reason = this.#startOutage ?? this.#reader?.outage ?? this.#log.outage;
     if (reason === null) return null;
     const isLoginRejected = reason.code === 'NOT_AUTHENTICATED';
     const isCutOff = isLoginRejected || reason.code === 'DISCONNECTED';
@@ -140,6 +152,7 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
 
   /** Returns the next events, or no text if another step is needed. */
   #step(): string | Promise<string> | Promise<void> {
+    if (this.#pendingCheck !== null) return this.#checkStart(this.#pendingCheck);
     if (!this.#isReported && performance.now() >= this.#progressDueAtMs) {
       this.#isReported = true;
       return this.#format.progress(this.#position);
@@ -156,6 +169,21 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
         : setTimeout(resolve, Math.max(1, this.#progressDueAtMs - performance.now()));
       this.#resolveWait = () => resolve(clearTimeout(timer));
     });
+  }
+
+  /** The first step reports the outage, and the second waits for its end. */
+  async #checkStart(check: PendingCheck): Promise<string> {
+    if (this.#startOutage === null) {
+      this.#startOutage = check.outage;
+      return this.#format.waiting(check.outage.refusal, this.#position);
+    }
+    const onConnectionChange = (_: boolean, reason: CairnError | null): void => {
+      this.#startOutage = reason ?? this.#startOutage;
+    };
+    await check.run({ until: this.#stream.signal, onConnectionChange, waitForOrderers: true });
+    this.#pendingCheck = null;
+    this.#startOutage = null;
+    return '';
   }
 
   /** After a wait for memory, the next step selects again, because the log may have moved on. */
@@ -185,7 +213,11 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
       this.#closeReader();
       return '';
     }
-    if (!this.#log.isJoinable) await this.#replaceLog();
+    if (!this.#log.isJoinable && !(await this.#replaceLog())) {
+      // The next reader waits out the outage, and lets the readers of other channels go first.
+      this.#closeReader();
+      return '';
+    }
     const event = this.#format.select(block);
     const bytes = event?.bytes ?? 0;
     if (reader.kind === 'catchUp' && bytes > SMALL_EVENT_BYTES) {
@@ -247,12 +279,19 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
     this.#log = this.#joinLog(height);
   }
 
-  /** A stream that has not reached the log must not receive blocks that a recovery discarded. */
-  async #replaceLog(): Promise<void> {
+  /**
+   * A stream that has not reached the log must not receive blocks that a recovery discarded. Returns
+   * false if an outage prevents the replacement.
+   */
+  async #replaceLog(): Promise<boolean> {
     const { signal } = this.#stream;
-    const { height } = await this.#channel.info({ signal });
+    const info = await this.#channel.info({ signal }).catch((error: unknown) => {
+      if (error instanceof CairnError && error.retryable) return null;
+      throw error;
+    });
     signal.throwIfAborted();
-    this.#switchLog(height);
+    if (info !== null) this.#switchLog(info.height);
+    return info !== null;
   }
 
   async #openReader(): Promise<Reader<Block>> {
@@ -270,7 +309,8 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
     const onConnectionChange = (_: boolean, reason: CairnError | null): void => {
       reader.outage = reason;
     };
-    const blocks = this.#format.follow({ from, until: stop.signal, onConnectionChange });
+    const options = { from, until: stop.signal, onConnectionChange };
+    const blocks = this.#format.follow({ ...options, waitForOrderers: true });
     const reader: Reader<Block> = {
       kind,
       blocks,

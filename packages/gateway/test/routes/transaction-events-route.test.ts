@@ -10,7 +10,7 @@ import { AccessLogFile } from '../../src/access/access-log-file.ts';
 import { RequestRecorder } from '../../src/access/request-recorder.ts';
 import { type GatewayOptions, routes } from '../../src/gateway.ts';
 import { transactionEventSchema } from '../../src/schemas.ts';
-import { infoOf, respondOn, serveGateway, subjects } from '../support/served-gateway.ts';
+import { infoOf, respondOn, serveGateway } from '../support/served-gateway.ts';
 
 let ledger: ObservedLedger;
 
@@ -185,21 +185,51 @@ test('a stream reports the position of a block that its filter skips', async () 
   expect(text).not.toContain('payload');
 });
 
-test('a position that cannot be checked without a leader makes EventSource reconnect', async () => {
-  const { url, orderers, close } = await serveGateway();
-  onTestFinished(close);
-  const info = { ...infoOf('mychannel', 'ab'.repeat(32)), leader: null, state: 'follower' };
-  respondOn(orderers, subjects.info('mychannel'), () => info);
-  const response = await fetch(
-    `${url}/mychannel/transaction-events?lastEventId=5:${'0'.repeat(64)}`,
-  );
-  const [preamble, event] = (await response.text()).split('\n\n');
-  expect([response.status, preamble]).toEqual([200, 'retry: 1000']);
+/** Resumes a stream while the gateway hears only from a member that lags and knows no leader. */
+async function resumeWithoutLeader(eventId: string) {
+  const { bus, open } = await serve();
+  const info = { ...infoOf('mychannel', ledger.channel.channelId!), height: 1, leader: null };
+  const lagging = ledger.observe().bus;
+  respondOn(lagging, 'lagging', () => ({ ...info, state: 'follower' }));
+  const request = bus.request.bind(bus);
+  bus.request = (subject, ...rest) =>
+    request(subject.includes('.info') ? 'lagging' : subject, ...rest);
+  const response = await open(`lastEventId=${eventId}`);
+  const chunks = response.body!.pipeThrough(new TextDecoderStream()).values();
+  let text = '';
+  const readUntil = async (pattern: RegExp) => {
+    while (!pattern.test(text)) {
+      const { done, value } = await chunks.next();
+      if (done) throw new Error(`The stream ended early: ${text}`);
+      text += value;
+    }
+    return text;
+  };
+  const endOutage = () => {
+    bus.request = request;
+  };
+  return { readUntil, endOutage };
+}
+
+test('a stream waits if its position cannot be checked without a leader', async () => {
+  const { hash } = await ledger.channel.block(1);
+  const { readUntil, endOutage } = await resumeWithoutLeader(`1:${hash}`);
+  const [preamble, event] = (await readUntil(/data: .*\n\n/)).split('\n\n');
   const [name, id, data] = event!.split('\n');
-  expect([name, id]).toEqual(['event: waiting', `id: 5:${'0'.repeat(64)}`]);
+  expect([preamble, name, id]).toEqual(['retry: 1000', 'event: waiting', `id: 1:${hash}`]);
   expect(JSON.parse(data!.slice('data: '.length))).toMatchObject({
     error: { code: 'NO_LEADER', retryable: true },
-    position: { number: 5 },
+    position: { number: 1 },
     transactions: [],
   });
+  endOutage();
+  expect(await readUntil(/account-7@2/)).not.toContain('payment-17');
+});
+
+test('a stream that has waited for a leader ends if its position is not in the channel', async () => {
+  const { readUntil, endOutage } = await resumeWithoutLeader(`99:${'0'.repeat(64)}`);
+  await readUntil(/event: waiting\n/);
+  endOutage();
+  const text = await readUntil(/event: ended\ndata: .*CHANNEL_MISMATCH/);
+  expect(text).not.toContain('event: transactions');
 });

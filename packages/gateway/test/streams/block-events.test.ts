@@ -1,7 +1,7 @@
 /** Event streams share one log of encoded blocks, and take turns to write. */
 import { setImmediate as turn } from 'node:timers/promises';
 import type { ChannelClient, FollowOptions } from '@cairn/client';
-import { cairnError } from '@cairn/transport';
+import { type CairnError, cairnError } from '@cairn/transport';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { blockFormat } from '../../src/streams/block-events.ts';
 import { LOGGED_BLOCKS_MAX } from '../../src/streams/block-log.ts';
@@ -39,7 +39,8 @@ function fakeReviews(): void {
 
 /** A channel whose header streams the test feeds. `encoded` counts the serialized headers. */
 function scriptedChannel(height: number, eventBytes = 0) {
-  const state = { height, encoded: 0, error: null as Error | null, open: [] as FollowOptions[] };
+  const errors = { error: null as Error | null, infoError: null as CairnError | null };
+  const state = { height, encoded: 0, ...errors, open: [] as FollowOptions[] };
   const waiting = new Set<() => void>();
   const headerOf = (number: number) => ({
     number,
@@ -51,6 +52,12 @@ function scriptedChannel(height: number, eventBytes = 0) {
     const { from, until = options.signal! } = options;
     state.open.push(options);
     try {
+      // Like the library, a stream starts with an `info` request.
+      while (state.infoError !== null && !until.aborted) {
+        if (options.waitForOrderers !== true) throw state.infoError;
+        options.onConnectionChange!(false, state.infoError);
+        await new Promise<void>((resolve) => waiting.add(resolve));
+      }
       for (let next = typeof from === 'object' ? from.number + 1 : Number(from); !until.aborted; ) {
         if (next < state.height) yield headerOf(next++);
         else if (state.error !== null) throw state.error;
@@ -60,7 +67,10 @@ function scriptedChannel(height: number, eventBytes = 0) {
       state.open.splice(state.open.indexOf(options), 1);
     }
   }
-  const info = async () => ({ height: state.height });
+  const info = async () => {
+    if (state.infoError !== null) throw state.infoError;
+    return { height: state.height };
+  };
   const channel = { channelId: 'ab', info, followHeaders } as unknown as ChannelClient;
   const grow = async (count: number) => {
     state.height += count;
@@ -161,6 +171,35 @@ test('a silence is explained only while the log or the reader of a stream is int
     onConnectionChange!(true, null);
   }
   expect(events.explainSilence()).toBeNull();
+});
+
+test.each([
+  ['is up to date', 4, '5'],
+  ['is behind', 1, '2'],
+])('a stream that %s waits through an outage at its start', async (_, last, next) => {
+  const { state, grow, open } = scriptedChannel(5);
+  state.infoError = cairnError('NO_ANSWER');
+  const { events, nextIds } = open(last);
+  const first = nextIds();
+  await turn();
+  expect(events.explainSilence()).toMatch(/^event: waiting\ndata: .*"code":"NO_ANSWER"/);
+  state.infoError = null;
+  await grow(1);
+  expect(await first).toEqual([next]);
+});
+
+test('a replay waits through an outage that begins while it has blocks to send', async () => {
+  const { state, grow, open } = scriptedChannel(5);
+  const { events, nextIds } = open(1);
+  expect(await nextIds()).toEqual(['2']);
+  state.infoError = cairnError('NO_ANSWER');
+  state.open[0]!.onConnectionChange!(false, state.infoError);
+  const next = nextIds();
+  await turn();
+  expect(events.explainSilence()).toMatch(/^event: waiting\n/);
+  state.infoError = null;
+  await grow(0);
+  expect([await next, await nextIds()]).toEqual([['3'], ['4']]);
 });
 
 test('streams that opened during an outage share one log afterward', async () => {
