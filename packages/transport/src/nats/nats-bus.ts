@@ -5,7 +5,7 @@
  * Invariants:
  * - A message that is published while disconnected is never sent later.
  * - Size limits are enforced here, because the library checks them only while connected.
- * - The bus reconnects indefinitely.
+ * - The bus reconnects indefinitely, and retries a denied subscription until it is closed.
  * - Handlers run synchronously as messages are read. They run behind the `ArrivalGate`, because an
  *   exception would end the library's read loop.
  * - A payload is a view of a freshly read chunk or of its own buffer, and that memory is never
@@ -62,6 +62,7 @@ import {
   withoutSecrets,
 } from './connect.ts';
 import type { NatsCredentials } from './credentials.ts';
+import { restoreDeniedSubscriptions } from './denied-subscriptions.ts';
 import { dialingOptions, moveToAnotherServer, moveToServer } from './dialing.ts';
 import {
   enableServerDiscovery,
@@ -294,6 +295,9 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
       this.isLoginRejected = code === 'NOT_AUTHENTICATED';
       options.onConnection?.(this.problem);
     });
+    restoreDeniedSubscriptions(this.protocol, (subject) =>
+      options.onError?.(describeViolation('subscription', subject)),
+    );
     if (options.patchesLibrary === true) patchNatsLibrary(this.protocol);
     this.gate = new ArrivalGate({
       publish: (subject, payload, publishing) => this.publish(subject, payload, publishing),
@@ -402,7 +406,7 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     if (this.connection.isClosed()) return { close() {}, drain() {} };
     const native = this.connection.subscribe(subject, {
       ...options,
-      // The library also reports a permission error as a status event, so it is handled there.
+      // Permission errors do not arrive here. See `denied-subscriptions.ts`.
       callback: (error, message) => {
         if (error === null) this.gate.receive(toReceivedMessage(message as MsgImpl), handle);
       },
@@ -471,9 +475,10 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
   }
 
   private acceptError({ data, permissionContext: denied }: Status): void {
-    const violation = denied && `permissions violation: ${denied.operation} to ${denied.subject}`;
-    this.options.onError?.(violation ?? String(data));
-    if (denied?.operation === 'publish') this.mux.notAllowed(denied.subject);
+    if (denied === undefined) this.options.onError?.(String(data));
+    if (denied?.operation !== 'publish') return;
+    this.options.onError?.(describeViolation('publish', denied.subject));
+    this.mux.notAllowed(denied.subject);
   }
 
   private announce(connected: boolean): void {
@@ -489,6 +494,9 @@ class NatsBus implements PooledBus, ServerPool, BusCore {
     for (const listener of this.listeners) this.gate.run(listener, connected);
   }
 }
+
+const describeViolation = (operation: 'publish' | 'subscription', subject: string): string =>
+  `permissions violation: ${operation} to ${subject}`;
 
 /** Bypasses the library's header parser, whose time is quadratic in the number of headers. */
 function toReceivedMessage(native: MsgImpl): ReceivedMessage {
