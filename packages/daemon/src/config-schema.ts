@@ -54,7 +54,12 @@ export const logLevels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 's
 
 const logSchema = z
   .strictObject({
-    level: z.enum(logLevels).default('info').describe('Lowest severity that is logged.'),
+    level: z
+      .enum(logLevels)
+      .default('info')
+      .describe(
+        'Lowest severity that is logged. An election message that recurs during an outage is logged three times, and then only at `debug`, with one summary per minute for all channels.',
+      ),
     file: optionalPath(
       'Path of the log file, or `-` for standard output (the default). SIGHUP reopens the file.',
     ),

@@ -3,11 +3,13 @@
  *
  * An orderer has two connections, which usually fail for the same reason and retry several times a
  * second. Each distinct reason is therefore logged only once until both connections are restored.
- * The server repeats its errors just as often, so each of those is logged once a minute.
+ * The server repeats its errors just as often, so each of those is logged once a minute. A lost
+ * permission causes a different error for each channel, so their number is limited too.
  */
 import type { Logger } from '@cairn/orderer';
 
 const ERROR_REPEAT_MS = 60_000;
+const DISTINCT_ERRORS_MAX = 10;
 
 export class NatsProblem {
   readonly #log: Logger;
@@ -32,8 +34,10 @@ export class NatsProblem {
       this.#errors.clear();
       this.#errorsSinceMs = nowMs;
     }
-    if (!this.#errors.has(text)) this.#log.warn({}, text);
+    if (this.#errors.has(text) || this.#errors.size > DISTINCT_ERRORS_MAX) return;
     this.#errors.add(text);
+    const isLast = this.#errors.size > DISTINCT_ERRORS_MAX;
+    this.#log.warn({}, isLast ? `${text}. Further NATS errors of this minute are omitted.` : text);
   }
 
   /** Records a connection's failure reason, or its recovery if `problem` is null. */

@@ -52,6 +52,7 @@ import { createLog } from './log.ts';
 import { NatsProblem } from './nats-problem.ts';
 import { returnToServer, sortLocalServerFirst } from './preferred-server.ts';
 import { Progress } from './progress.ts';
+import { RepeatedLines } from './repeated-lines.ts';
 import { SignatureThreads } from './signature-threads.ts';
 import { killSoon } from './stuck-process.ts';
 
@@ -273,6 +274,7 @@ function createOrderer(
   pruning: RunOptions['pruning'],
 ): Orderer {
   const { limits, directory } = config;
+  const repeatedLines = new RepeatedLines(logger, realClock);
   const orderer = new Orderer(
     {
       name: config.name,
@@ -299,7 +301,7 @@ function createOrderer(
     },
     { ...ports, clock: realClock, random: realRandom, disk, archive: new HttpArchive() },
     {
-      logOf: (channel) => log.channelLog(channel),
+      logOf: (channel) => repeatedLines.filter(channel, log.channelLog(channel)),
       channelObserver: (channel) => metrics.channelObserver(channel),
       channelLeft: (channel) => metrics.forget(channel),
       storeObserver: metrics.storeObserver,

@@ -31,3 +31,15 @@ test('each error of the server is logged once a minute, however often it repeats
   }
   expect(lines).toEqual(['refused', 'denied', 'refused', 'refused']);
 });
+
+test('a permission that 1,000 channels have lost is logged for only a few of them', () => {
+  const lines: string[] = [];
+  const nats = new NatsProblem({ ...silentLogger, warn: (_, text) => void lines.push(text) });
+  for (let at = 0; at < 1_000; at++) nats.reportError(`denied ${at}`, at);
+  nats.reportError('refused', 60_000);
+  expect(lines.slice(9)).toEqual([
+    'denied 9',
+    'denied 10. Further NATS errors of this minute are omitted.',
+    'refused',
+  ]);
+});

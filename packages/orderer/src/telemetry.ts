@@ -116,7 +116,10 @@ export type ChannelCounters = ReturnType<typeof newChannelCounters>;
 
 type LogMethod = (fields: Readonly<Record<string, unknown>>, message: string) => void;
 
-/** A logger bound to a channel and an orderer. Each line includes the term. */
+/**
+ * A logger bound to a channel and an orderer. Each line includes the term. A line that recurs during
+ * an outage also has a `repeatKey`, by which the logger can recognize its repetitions.
+ */
 export type Logger = Readonly<Record<'debug' | 'info' | 'warn' | 'error', LogMethod>>;
 
 export const silentLogger: Logger = { debug: ignore, info: ignore, warn: ignore, error: ignore };

@@ -16,7 +16,7 @@
 
 import { NO_MEMBER, NO_TERM } from './assert.ts';
 import { votersOf } from './confchange.ts';
-import { emit, queueMessage, trace } from './outbox.ts';
+import { emit, queueMessage, trace, traceRecurring } from './outbox.ts';
 import { broadcastAppend } from './replication.ts';
 import { becomeCandidate, becomeFollower, becomeLeader, becomePreCandidate } from './roles.ts';
 import { isPromotable, isStillCandidate, nextTerm, type RaftState, setVote } from './state.ts';
@@ -27,15 +27,19 @@ import type { MemberId, MessageOf } from './types.ts';
 export function startElection(state: RaftState, transfer: boolean): void {
   if (state.role === 'leader') return;
   if (!isPromotable(state)) {
-    trace(state, 'warn', `${state.id} is unpromotable and can not campaign`);
+    traceRecurring(state, 'warn', `${state.id} is unpromotable and can not campaign`);
     return;
   }
   if (state.log.hasUnappliedConfig) {
     const reason = 'there are still pending configuration changes to apply';
-    trace(state, 'warn', `${state.id} cannot campaign at term ${state.term} since ${reason}`);
+    traceRecurring(
+      state,
+      'warn',
+      `${state.id} cannot campaign at term ${state.term} since ${reason}`,
+    );
     return;
   }
-  trace(state, 'info', `${state.id} is starting a new election at term ${state.term}`);
+  traceRecurring(state, 'info', `${state.id} is starting a new election at term ${state.term}`);
   emit(state, { type: 'electionStarted' });
   if (state.options.preVote && !transfer) {
     becomePreCandidate(state);
@@ -65,7 +69,7 @@ function broadcastVoteRequest(state: RaftState, pre: boolean, force: boolean): v
   for (const to of votersOf(state.tracker.conf)) {
     if (to === state.id) continue;
     const request = `[logterm: ${lastTerm}, index: ${lastIndex}] sent ${requestName(pre)} request`;
-    trace(state, 'info', `${state.id} ${request} to ${to} at term ${state.term}`);
+    traceRecurring(state, 'info', `${state.id} ${request} to ${to} at term ${state.term}`);
     emit(state, { type: 'votesRequested', to, pre });
     queueMessage(state, {
       type: 'vote',
@@ -140,7 +144,9 @@ function traceVote(
   const own = `${id} [logterm: ${log.lastTerm}, index: ${log.last}, vote: ${vote}]`;
   const request = `${requestName(pre)} ${decision === 'cast' ? 'for' : 'from'} ${from}`;
   const candidate = `[logterm: ${lastTerm}, index: ${lastIndex}] at term ${term}`;
-  trace(state, 'info', `${own} ${decision} ${request} ${candidate}${why}`);
+  // The positions in the log advance while a leader commits without the candidate.
+  const repeatKey = `${decision} ${request} at term ${term}`;
+  traceRecurring(state, 'info', `${own} ${decision} ${request} ${candidate}${why}`, repeatKey);
 }
 
 function mayVote(state: RaftState, message: MessageOf<'vote'>): boolean {
@@ -163,7 +169,7 @@ function receiveBallot(state: RaftState, from: MemberId, granted: boolean, pre: 
   const { id, term } = state;
   const response = `${requestName(pre)}Resp`;
   const ballot = granted ? response : `${response} rejection`;
-  trace(state, 'info', `${id} received ${ballot} from ${from} at term ${term}`);
+  traceRecurring(state, 'info', `${id} received ${ballot} from ${from} at term ${term}`);
   const member = find(state.tracker.members, from);
   if (member === undefined) return;
   // Only a member's first response in each round counts.
@@ -171,7 +177,7 @@ function receiveBallot(state: RaftState, from: MemberId, granted: boolean, pre: 
   member[round] ??= granted;
   const { result, quorum, granted: yes, rejected } = tally(state.tracker, round);
   const votes = `${yes} ${response} votes and ${rejected} vote rejections`;
-  trace(state, 'info', `${id} [quorum:${quorum}] has received ${votes}`);
+  traceRecurring(state, 'info', `${id} [quorum:${quorum}] has received ${votes}`);
   if (result === 'lost') return becomeFollower(state, term, NO_MEMBER);
   if (result !== 'won') return;
   if (pre) return requestVotes(state, false);

@@ -47,6 +47,16 @@ export function trace(
   emit(sender, { type: 'trace', level, text });
 }
 
+/** Emits a log line that recurs for as long as its cause lasts, such as in each pre-vote. */
+export function traceRecurring(
+  sender: Sender,
+  level: 'info' | 'warn' | 'error',
+  text: string,
+  repeatKey = text,
+): void {
+  emit(sender, { type: 'trace', level, text, repeatKey });
+}
+
 function waitsForDisk(message: Message): boolean {
   switch (message.type) {
     case 'vote':

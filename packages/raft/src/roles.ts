@@ -9,7 +9,7 @@
  */
 
 import { assert, indexAfter, NO_MEMBER } from './assert.ts';
-import { emit, trace } from './outbox.ts';
+import { emit, trace, traceRecurring } from './outbox.ts';
 import { appendOwnEntry } from './replication.ts';
 import {
   isStillCandidate,
@@ -75,7 +75,7 @@ export function becomeLeader(state: RaftState): void {
 
 function enter(state: RaftState, role: Role, leader: MemberId): void {
   state.role = role;
-  trace(state, 'info', `${state.id} became ${roleNames[role]} at term ${state.term}`);
+  traceRecurring(state, 'info', `${state.id} became ${roleNames[role]} at term ${state.term}`);
   emit(state, { type: 'role', role, term: state.term });
   setLeader(state, leader);
 }

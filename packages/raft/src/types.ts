@@ -148,6 +148,8 @@ export type RaftEvent =
       readonly type: 'trace';
       readonly level: 'debug' | 'info' | 'warn' | 'error';
       readonly text: string;
+      /** Set if the line recurs during an outage. Lines with the same key report the same fact. */
+      readonly repeatKey?: string | undefined;
     };
 
 export const proposalRejections = [

@@ -117,10 +117,11 @@ export class Membership {
   }
 
   /** Logs a message from Raft, which may have formatted it with this node's placeholder id. */
-  logTrace({ level, text }: Extract<RaftEvent, { readonly type: 'trace' }>): void {
+  logTrace({ level, text, repeatKey }: Extract<RaftEvent, { readonly type: 'trace' }>): void {
     const { id, term } = this.#channel.raft;
     const self = id === UNLISTED_NODE_ID ? 'this new node' : `${id}`;
-    this.#channel.host.logger[level]({ term }, text.replaceAll(`${UNLISTED_NODE_ID}`, self));
+    const fields = repeatKey === undefined ? { term } : { term, repeatKey };
+    this.#channel.host.logger[level](fields, text.replaceAll(`${UNLISTED_NODE_ID}`, self));
   }
 
   // This orderer.

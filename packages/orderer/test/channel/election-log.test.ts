@@ -7,15 +7,16 @@ interface Line {
   readonly node: string;
   readonly level: string;
   readonly term: unknown;
+  readonly repeatKey: unknown;
   readonly text: string;
 }
 
-function recordingCluster() {
-  const cluster = new MemoryCluster({ seed: 11, orderers: 3 });
+function recordingCluster(orderers = 3) {
+  const cluster = new MemoryCluster({ seed: 11, orderers });
   const lines: Line[] = [];
   const logOf = (node: string): Logger => {
     const record = (level: string) => (fields: Readonly<Record<string, unknown>>, text: string) => {
-      lines.push({ node, level, term: fields.term, text });
+      lines.push({ node, level, term: fields.term, repeatKey: fields.repeatKey, text });
     };
     return {
       debug: record('debug'),
@@ -117,4 +118,48 @@ describe('the election log', () => {
     expect(said(first, /became pre-candidate at term/)).toHaveLength(1);
     expect(returning.leaderName).toBe(leader.leaderName);
   });
+});
+
+/** Orderers are numbered from the leader, which is 0. */
+type Partition = (from: number, to: number) => boolean;
+
+const outages: readonly (readonly [name: string, orderers: number, isCut: Partition])[] = [
+  ['no orderer reaches another', 3, () => true],
+  ['two of five orderers reach only each other', 5, (from, to) => from < 3 || to < 3],
+  ['a follower receives nothing', 3, (_, to) => to === 1],
+  ['the leader receives nothing', 3, (_, to) => to === 0],
+  ['the leader sends nothing', 3, (from) => from === 0],
+  ['a follower does not hear the leader', 3, (from, to) => from === 0 && to === 1],
+  ['the leader and a follower are apart', 3, (from, to) => from + to === 1],
+  ['messages pass only around a ring', 3, (from, to) => to !== (from + 1) % 3],
+];
+
+test.each(outages)('if %s, the log soon has only known repetitions', (_, orderers, isCut) => {
+  const { cluster, lines } = recordingCluster(orderers);
+  cluster.start();
+  const leader = cluster.awaitLeader();
+  const names = [
+    leader,
+    ...cluster.nodes.map(({ name }) => name).filter((name) => name !== leader),
+  ];
+  cluster.isCut = (from, to) =>
+    from !== to &&
+    [from, to].every((name) => names.includes(name)) &&
+    isCut(names.indexOf(from), names.indexOf(to));
+  const runWithWrites = (seconds: number): Line[] => {
+    lines.length = 0;
+    for (let second = 0; second < seconds; second++) {
+      const options = { reply: cluster.clientBus.createInbox() };
+      cluster.clientBus.publish(subjects.submit('mychannel'), Uint8Array.of(1), options);
+      cluster.world.runFor(1_000);
+    }
+    return lines.filter(({ level, text }) => level !== 'debug' && !/^\w+ block \[/.test(text));
+  };
+  const keyOf = ({ node, repeatKey }: Line) => `${node} ${repeatKey}`;
+  const known = new Set(
+    runWithWrites(15)
+      .filter(({ repeatKey }) => repeatKey !== undefined)
+      .map(keyOf),
+  );
+  expect(runWithWrites(15).filter((line) => !known.has(keyOf(line)))).toEqual([]);
 });
