@@ -27,8 +27,18 @@ import {
 
 /** The certified height, and the reason why it may be out of date. */
 interface Certificate {
-  readonly height: number;
+  /** Null if the orderers did not answer, so that the height is unknown. */
+  readonly height: number | null;
   readonly problem: string | null;
+}
+
+const isSilence = ({ retryable, code }: CairnError): boolean =>
+  retryable && code !== 'NOT_CERTIFIED';
+
+/** Describes a certificate that could not be read. Only a reply can show that there is none. */
+function missingCertificate(error: CairnError): Certificate {
+  if (isSilence(error)) return { height: null, problem: error.message };
+  return { height: 0, problem: 'The certified blocks could not be fetched for comparison.' };
 }
 
 export function membersResult(
@@ -45,7 +55,8 @@ export function membersResult(
   const height = Math.max(0, ...members.map((member) => member.height));
   const isCutShort = lost.length > 0 && verified < height;
   // An audit that ended early may not have reached the certified block.
-  const certified = isCutShort ? 0 : Math.min(certifiedHeight, verified);
+  const certified =
+    isCutShort || certifiedHeight === null ? null : Math.min(certifiedHeight, verified);
   // `finding` is the first finding or null. Scripts written for release 0.1 read it.
   const json = { channel, ...audit, finding: findings[0] ?? null, missing, certified };
   if (findings.length > 0) {
@@ -79,7 +90,9 @@ export function membersResult(
       `- The first ${formatCount(archived, 'block')} were pruned on all members, and were read once from the archive.`,
     );
   }
-  if (problem !== null) {
+  if (certified === null) {
+    text.push(`- It is unknown how many of them are certified, so verify again. ${problem}`);
+  } else if (problem !== null) {
     text.push(`- ${certified} of them certified by a majority of the voters. ${problem}`);
   }
   return { json, text };
@@ -128,14 +141,9 @@ export async function verifyMembers(
   if (members.length === 0)
     readMatchingGenesis(input.genesis, channel, answers[0]?.info.channelId ?? '');
   const certified = client.channel(channel, { channelId, state });
-  const light = await certified.light().catch((error: unknown) => {
-    if (stateErrorIn(error)) throw error;
-    return null;
-  });
   const height = members[0]?.height ?? 0;
-  const certifiedHeight = Math.min((await certificateOf(light)).height, height);
-  const newest =
-    certifiedHeight === 0 ? null : await certifiedBlock(certified, certifiedHeight - 1);
+  const anchor = await readAnchor(certified, height);
+  const newest = 'light' in anchor ? anchor.newest : null;
   const unverified = client.channel(channel, { verify: false, channelId });
   const note = (message: string) => terminal.note(`  ${message}`);
   const audit = await withProgress(terminal, `verifying ${channel}`, height, (progress) =>
@@ -144,11 +152,29 @@ export async function verifyMembers(
   const findings = [...findStoppedMembers(answers), ...others, ...audit.findings];
   // Reuse the light client from before the audit, so that it detects if the orderers switched to a
   // different history during the audit.
-  const certificate = await certificateOf(light);
-  const isCompared = light !== null && (newest !== null || certifiedHeight === 0);
-  const problem = 'The certified blocks could not be fetched for comparison.';
-  const reported = isCompared ? certificate : { height: 0, problem };
-  return membersResult(channel, { ...audit, findings }, answers, reported);
+  const certificate = 'light' in anchor ? await certificateOf(anchor.light) : anchor;
+  return membersResult(channel, { ...audit, findings }, answers, certificate);
+}
+
+/** The newest certified block below `height`, with which the members are compared. */
+interface Anchor {
+  readonly light: LightClient;
+  readonly newest: CertifiedBlock | null;
+}
+
+/** Returns the certificate to report instead, if the anchor cannot be read. */
+async function readAnchor(channel: ChannelClient, height: number): Promise<Anchor | Certificate> {
+  try {
+    const light = await channel.light();
+    const certificate = await certificateOf(light);
+    if (certificate.height === null) return certificate;
+    const size = Math.min(certificate.height, height);
+    return { light, newest: size === 0 ? null : await certifiedBlock(channel, size - 1) };
+  } catch (error) {
+    if (!(error instanceof CairnError) || stateErrorIn(error) || error.code === 'FORKED')
+      throw error;
+    return missingCertificate(error);
+  }
 }
 
 /**
@@ -156,25 +182,22 @@ export async function verifyMembers(
  * of the voters signed a checkpoint recently. Without that check, an orderer could serve an
  * outdated configuration.
  */
-export async function certificateOf(light: LightClient | null): Promise<Certificate> {
-  let problem: string | null = null;
+export async function certificateOf(light: LightClient): Promise<Certificate> {
   try {
-    await light?.update();
+    await light.update();
+    return { height: light.checkpoint?.size ?? 0, problem: null };
   } catch (error) {
     if (!(error instanceof CairnError) || error.code === 'FORKED') throw error;
-    problem = error.message;
+    const height = light.checkpoint?.size ?? (isSilence(error) ? null : 0);
+    return { height, problem: error.message };
   }
-  return { height: light?.checkpoint?.size ?? 0, problem };
 }
 
-async function certifiedBlock(
-  channel: ChannelClient,
-  number: number,
-): Promise<CertifiedBlock | null> {
+async function certifiedBlock(channel: ChannelClient, number: number): Promise<CertifiedBlock> {
   try {
     return { number, hash: (await channel.block(number, { certified: true })).hash };
   } catch (error) {
-    if (!(error instanceof CairnError)) throw error;
-    return error.code === 'VERIFICATION_FAILED' ? { number, hash: null } : null;
+    if (!(error instanceof CairnError) || error.code !== 'VERIFICATION_FAILED') throw error;
+    return { number, hash: null };
   }
 }

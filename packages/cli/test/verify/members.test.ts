@@ -1,4 +1,5 @@
 import type { ChannelClient } from '@cairn/client';
+import type { LightClient } from '@cairn/client/verification';
 import {
   type Block,
   buildBlock,
@@ -17,7 +18,7 @@ import { nodeCrypto } from '@cairn/platform';
 import { verifyChain } from '@cairn/test/support/verify-chain';
 import { cairnError, type ErrorCode } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
-import { membersResult } from '../../src/verify/channel.ts';
+import { certificateOf, membersResult } from '../../src/verify/channel.ts';
 import { auditMembers, compareCopies, membersOfLedger } from '../../src/verify/members.ts';
 
 const signer = nodeCrypto.createSigner(new Uint8Array(32).fill(7));
@@ -202,12 +203,31 @@ describe('a member that stops responding during the audit', () => {
 
   test('fails the audit as incomplete if no other member has the rest', async () => {
     const { json, failure } = await audited('NOT_FOUND', Infinity, 1);
-    expect(json).toMatchObject({ verified: 1, certified: 0, findings: [] });
+    expect(json).toMatchObject({ verified: 1, certified: null, findings: [] });
     expect(failure?.message).toContain('Verified 1 of the 2 blocks');
   });
 
   test('is not blamed for a lost connection to NATS', async () => {
     const audit = audited('DISCONNECTED', Infinity, 2);
     await expect(audit).rejects.toMatchObject({ code: 'DISCONNECTED' });
+  });
+});
+
+describe('a checkpoint that cannot be read', () => {
+  async function resultAfter(code: ErrorCode) {
+    const light = { checkpoint: null, update: () => Promise.reject(cairnError(code)) };
+    const certificate = await certificateOf(light as unknown as LightClient);
+    const audit = { members: [], verified: 2, findings: [], recoveries: [] };
+    return membersResult('mychannel', audit as never, [], certificate);
+  }
+
+  test.each(['NO_ANSWER', 'DISCONNECTED'] as const)('is unknown after %s', async (code) => {
+    const { json, text } = await resultAfter(code);
+    expect(json).toMatchObject({ certified: null });
+    expect(text).toContainEqual(expect.stringContaining('unknown how many of them are certified'));
+  });
+
+  test('certifies no block if an orderer replies that there is none', async () => {
+    expect((await resultAfter('NOT_CERTIFIED')).json).toMatchObject({ certified: 0 });
   });
 });

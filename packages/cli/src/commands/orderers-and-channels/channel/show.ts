@@ -45,7 +45,7 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
     const channel = connection.client.channel(name);
     return await showChannelState(name, connection, async ({ channelId, block, config }) => {
       const { height: certified, problem } = await certificateOf(await channel.light());
-      const blocks = formatCount(certified, 'block');
+      const blocks = certified === null ? 'unknown' : formatCount(certified, 'block');
       const certificate =
         problem === null
           ? `${blocks}, by a majority of the voters`
