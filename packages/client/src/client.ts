@@ -74,6 +74,8 @@ export interface ClientPorts {
   readonly administrator?: Author | undefined;
   /** Returns the id for a channel that is opened by its name alone, or null if it is unknown. */
   readonly channelIdOf?: ((name: string) => string | null) | undefined;
+  /** Returns the name of an orderer in the same process, if reads should try its copy first. */
+  readonly localOrdererOf?: ((channel: string, channelId: string) => string | null) | undefined;
 }
 
 const optionNames = { servers: '`servers`', credentials: '`credentials`', user: '`user`' };
@@ -142,13 +144,14 @@ export class Client {
     this.#ports = ports;
     const { roaming: pool } = bus;
     const subjects = subjectsOf(ports.prefix, ports.user);
-    const { clock, random, timeoutMs } = ports;
+    const { clock, random, timeoutMs, localOrdererOf } = ports;
     const closed = this.#closed.signal;
     const search = pool && new ServerSearch({ ...ports, bus, pool, subjects, closed });
     const connection = new Connection(bus, clock, search);
     const budget = new RetryBudget(clock);
     const calls = new OpenCalls();
-    this.#channelPorts = { bus, connection, budget, calls, clock, random, timeoutMs, closed };
+    const shared = { bus, connection, budget, calls, closed };
+    this.#channelPorts = { ...shared, clock, random, timeoutMs, localOrdererOf };
     this.#ids = new TransactionIds(clock, random);
   }
 

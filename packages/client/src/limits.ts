@@ -14,6 +14,9 @@ export const ATTEMPT_TIMEOUT_MS = 1_000;
 /** How long an orderer may wait for a block that it does not have yet before it returns 404. */
 export const READ_WAIT_MS = 1_000;
 
+/** The shortest silence after which a read suspects its member, and tries another. */
+export const READ_SILENCE_MS = 500;
+
 /** The open reads of one channel, and likewise its open updates, beyond which new calls are shed. */
 export const OPEN_CALLS_MAX = 100_000;
 

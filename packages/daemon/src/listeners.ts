@@ -61,6 +61,7 @@ export async function startGateway(
       name: orderer.name,
       channelNames: () => orderer.channels.map(({ name }) => name),
       channelIdOf: (name: string) => orderer.channel(name)?.identity.channelId ?? null,
+      hasCurrentCopy: (name: string, id: string) => orderer.hasCurrentCopy(name, id),
     },
     pinnedIdOf: (name: string) => pinnedIdOf(name, config, orderer),
     problem: () => health.problem,

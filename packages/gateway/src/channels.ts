@@ -23,6 +23,8 @@ export interface LocalOrderer {
   channelNames(): readonly string[];
   /** Returns the channel id in hex, or null if this orderer does not serve the channel. */
   channelIdOf(channel: string): string | null;
+  /** False if reads should go to other members, for example because this copy is fenced or lags. */
+  hasCurrentCopy(channel: string, channelId: string): boolean;
 }
 
 export interface ChannelSelector {

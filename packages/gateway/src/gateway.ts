@@ -140,7 +140,9 @@ export class Gateway {
     this.#usersTimer = setInterval(() => this.#checkUsers(), USERS_CHECKED_EVERY_MS).unref();
     const { prefix, user } = subjects;
     const ports = { clock: realClock, random: realRandom, crypto: fastestCrypto() };
-    const client = createClient(bus, { ...ports, prefix, user: user ?? undefined });
+    const localOrdererOf = (channel: string, channelId: string) =>
+      orderer?.hasCurrentCopy(channel, channelId) ? orderer.name : null;
+    const client = createClient(bus, { ...ports, prefix, user: user ?? undefined, localOrdererOf });
     this.#raftStatusRelay = new RaftStatusRelay(bus, subjects, realClock);
     this.app = createApp(options, {
       client,

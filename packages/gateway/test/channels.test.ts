@@ -22,7 +22,8 @@ function gatewayWith(local: ReadonlySet<string>, pinnedIdOf?: PinnedChannelIdLoo
   const client = createClient(broker.connect({ name: 'gateway' }), ports);
   const info = vi.spyOn(client, 'info').mockResolvedValue({ channelId: ID } as never);
   const channelIdOf = (name: string) => (local.has(name) ? ID : null);
-  const orderer = { name: 'orderer1', channelNames: () => [...local], channelIdOf };
+  const hasCurrentCopy = () => false;
+  const orderer = { name: 'orderer1', channelNames: () => [...local], channelIdOf, hasCurrentCopy };
   const channels = new ChannelClientCache(client, orderer, pinnedIdOf);
   const use = (name: string) =>
     channels.use({ name, channelId: null }, async (channel) => new WeakRef(channel));

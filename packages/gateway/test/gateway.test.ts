@@ -144,6 +144,7 @@ describe('a channel name', () => {
       name: 'orderer1',
       channelNames: () => [channel],
       channelIdOf: () => channelId,
+      hasCurrentCopy: () => false,
     };
     served = await serveGateway({ orderer });
     respondOn(served.orderers, subjects.info(channel), () => infoOf(channel, otherId));

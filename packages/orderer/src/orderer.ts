@@ -343,6 +343,16 @@ export class Orderer {
     return this.#record.catchUp.behind(channel);
   }
 
+  /** Returns whether this orderer's copy of a ledger is as good a source for reads as any other. */
+  hasCurrentCopy(name: string, channelId: string): boolean {
+    const channel = this.channel(name);
+    if (channel?.identity.channelId !== channelId || this.stopping) return false;
+    const { membership, fence, takesPart, isDiskHung } = channel;
+    const isMember = membership.isCurrent && membership.isConfirmed && membership.isInMembers;
+    const isWorking = takesPart && !isDiskHung && !fence.isHeld;
+    return isMember && isWorking && this.blocksBehind(channel) <= NORMAL_LAG_MAX;
+  }
+
   /** Returns how many seconds each other member of these channels has been silent, by name. */
   peerSilence(channels = this.channels): ReadonlyMap<string, number> {
     const peers = channels

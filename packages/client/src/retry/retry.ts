@@ -7,12 +7,13 @@
  *   silence                               | send another attempt, and keep the earlier ones open
  *   a retryable error, or an outage       | back off, and send another attempt
  *   a reply that does not match           | retry immediately, a limited number of times
- *   any failure of an attempt on a detour | retry immediately on any orderer
+ *   any failure of a named member         | retry immediately on any orderer
+ *   a roll call ends (`roll-call.ts`)     | also ask the member that it has found
  *   any other error, or the deadline      | reject with the latest failure
  *   the window has no room in time        | reject with the cause `OVERLOADED`, and blame nobody
  *
  * NATS could pick the same faulty member for every attempt, so the retry after silence or a sign of
- * lag is addressed to the leader.
+ * lag is addressed to the leader, or to the standby.
  *
  * Retries after silence or a backoff wait for the connection's budget. Attempts are never shared
  * between calls, so a reply about the latest state is always newer than the call that receives it.
@@ -39,16 +40,20 @@ import { shedError } from '../call/shed-error.ts';
 import { onAbort, reasonOf } from '../call/signals.ts';
 import type { RetryBudget } from '../flow-control/budget.ts';
 import type { ReadWindow, WindowSlot } from '../flow-control/read-window.ts';
-import { MISMATCHED_REPLIES_MAX, OPEN_CALLS_MAX, OVERLOADED_AFTER_MS } from '../limits.ts';
+import {
+  MISMATCHED_REPLIES_MAX,
+  OPEN_CALLS_MAX,
+  OVERLOADED_AFTER_MS,
+  READ_SILENCE_MS,
+} from '../limits.ts';
 import type { ChannelPin } from '../pin.ts';
 import type { Connection } from '../routing/connection.ts';
 import { explainAbsence, noReply } from '../routing/presence.ts';
-import type { ReadKind, ReadRoute } from '../routing/read-route.ts';
+import type { ReadKind, ReadRoute, Target } from '../routing/read-route.ts';
 import { backoffMs } from './backoff.ts';
 import type { RetryPolicy } from './retry-policy.ts';
 
-/** The bounds of the silence after which a prompt request is sent again. */
-const HEDGE_MS_MIN = 500;
+/** The longest silence after which a prompt request is sent again. */
 const HEDGE_MS_MAX = 2_000;
 /** Bounds the open attempts of a call that has no deadline. */
 const ATTEMPT_LIFETIME_MS = 120_000;
@@ -74,7 +79,7 @@ export interface ChannelRequest<T> {
   readonly headers?: HeaderRecord;
   readonly policy: RetryPolicy;
   readonly window?: ReadWindow | undefined;
-  /** Set if the leader can serve the request by name, to avoid a slow member. */
+  /** Set if a member can serve the request by name, to avoid a slow or silent one. */
   readonly detour?: DetourOption | undefined;
   /** Parses the reply. Throws a `CairnError` if it does not match the request. */
   readonly read: (message: BusMessage, isDetour: boolean) => T;
@@ -89,11 +94,13 @@ export interface ChannelRequest<T> {
 
 export interface DetourOption {
   readonly route: ReadRoute;
-  /** Null if only retries may go to the leader. */
+  /** Null if a slow member is no reason to send first attempts to the leader. */
   readonly kind: ReadKind | null;
   readonly subjectOf: (orderer: string) => string;
   /** Prepended to the payload when the request is addressed to one orderer. */
   readonly prefix: Uint8Array | undefined;
+  /** Set for a long poll whose data may already exist, so that silence is suspicious. */
+  readonly mayBeStored?: boolean;
 }
 
 export interface RequestPorts {
@@ -107,6 +114,8 @@ export interface RequestPorts {
   readonly closed: AbortSignal;
   /** The default timeout for requests. */
   readonly timeoutMs?: number | undefined;
+  /** See `ClientPorts.localOrdererOf`. */
+  readonly localOrdererOf?: ((channel: string, channelId: string) => string | null) | undefined;
 }
 
 /** Returns the ports for a new call. A draining client is already closed to such a call. */
@@ -129,9 +138,14 @@ export function requestWithRetries<T>(
 
 interface Attempt {
   readonly atMs: number;
-  /** The orderer that was addressed by name on a detour. */
-  readonly target: string | null;
+  readonly target: Target | null;
 }
+
+/**
+ * A named member cannot confirm that a block does not exist, so the request would wait a second time
+ * on another member.
+ */
+const NO_WAIT_HEADERS: HeaderRecord = { [headerNames.waitMs]: '0' };
 
 interface Caller<T> {
   resolve(value: T): void;
@@ -143,7 +157,7 @@ class PendingRequest<T> {
   readonly #request: ChannelRequest<T>;
   readonly #deadline: Deadline;
   readonly #caller: Caller<T>;
-  readonly #open = new Set<Cancellable>();
+  readonly #open = new Map<Cancellable, Attempt>();
   readonly #slot: WindowSlot;
   /** An abandoned request has no caller, but keeps its slot in the window until its reply. */
   #state: 'inactive' | 'open' | 'abandoned' = 'inactive';
@@ -154,9 +168,11 @@ class PendingRequest<T> {
   #expiry: Cancellable | null = null;
   /** The wait that leads to the next attempt. */
   #next: Cancellable | null = null;
+  /** The wait that leads to an extra attempt on the member that a roll call finds. */
+  #search: Cancellable | null = null;
   #first: Attempt | null = null;
   #latest: Attempt | null = null;
-  #isLeaderNext = false;
+  #isAlternativeNext = false;
   #hasTriedLeader = false;
   #attempts = 0;
   #unexpectedReplies = 0;
@@ -227,7 +243,7 @@ class PendingRequest<T> {
 
   #transmit(): void {
     const { bus, calls, clock, connection } = this.#ports;
-    const { subject, payload, headers = {}, detour, policy, onRetry } = this.#request;
+    const { payload, detour, policy, onRetry } = this.#request;
     // The bus would report this like any other request that it cannot send: as a lost connection.
     if (payload.length > bus.payloadBytesMax) throw requestTooLarge(payload, bus);
     if (++this.#attempts > 1) {
@@ -238,47 +254,89 @@ class PendingRequest<T> {
     const attempt = { atMs: clock.monotonicMs(), target };
     this.#first ??= attempt;
     this.#latest = attempt;
-    this.#hasTriedLeader ||= target !== null;
-    this.#isLeaderNext = false;
+    this.#hasTriedLeader ||= target !== null && target.reason !== 'local';
+    this.#isAlternativeNext = false;
     // These errors describe the last attempt, and would mislead if this one gets no reply.
     if (OUTDATED_CODES.includes(this.#failure?.error.code)) this.#failure = null;
+    const isLongPoll = policy.resendMs !== undefined;
+    const isFirstNamed = attempt === this.#first && target !== null;
+    this.#openAttempt(attempt, isLongPoll && isFirstNamed);
+    const usualMs = Math.max(
+      READ_SILENCE_MS,
+      detour?.kind ? 3 * detour.route.usualMs(detour.kind) : 0,
+    );
+    const hedgeMs = Math.min(HEDGE_MS_MAX, usualMs * 2 ** (this.#open.size - 1));
+    const silenceMs = isFirstNamed ? hedgeMs : (policy.resendMs ?? hedgeMs);
+    this.#next = connection.afterSilence(silenceMs, () => this.#hedge());
+    if (isLongPoll && detour?.mayBeStored && attempt === this.#first && target === null)
+      this.#search = connection.afterSilence(READ_SILENCE_MS, () => this.#checkLongPoll());
+  }
+
+  #openAttempt(attempt: Attempt, mustNotWait: boolean): void {
+    const { bus, connection } = this.#ports;
+    const { subject, payload, headers = {}, detour } = this.#request;
+    const { target } = attempt;
     connection.flushSoon();
     const open = bus.request(
-      target === null ? subject : detour!.subjectOf(target),
+      target === null ? subject : detour!.subjectOf(target.name),
       target !== null && detour?.prefix ? concatBytes(detour.prefix, payload) : payload,
       {
         timeoutMs: ATTEMPT_LIFETIME_MS,
-        headers: target === null ? headers : { ...headers, [headerNames.detour]: 'true' },
+        headers:
+          target === null
+            ? headers
+            : { ...headers, ...(mustNotWait && NO_WAIT_HEADERS), [headerNames.detour]: 'true' },
       },
       (outcome) => {
         this.#open.delete(open);
         this.#guard(() => this.#received(outcome, attempt));
       },
     );
-    this.#open.add(open);
-    const usualMs = Math.max(
-      HEDGE_MS_MIN,
-      detour?.kind ? 3 * detour.route.usualMs(detour.kind) : 0,
-    );
-    const hedgeMs = Math.min(HEDGE_MS_MAX, usualMs * 2 ** (this.#open.size - 1));
-    this.#next = connection.afterSilence(policy.resendMs ?? hedgeMs, () => this.#hedge());
+    this.#open.set(open, attempt);
   }
 
-  #chooseTarget(): string | null {
+  #chooseTarget(): Target | null {
     const { detour } = this.#request;
     if (detour === undefined) return null;
-    if (this.#isLeaderNext) return detour.route.leader;
-    return this.#first === null && detour.kind !== null ? detour.route.targetOf(detour.kind) : null;
+    if (this.#isAlternativeNext) return detour.route.alternative;
+    return this.#first === null ? detour.route.targetOf(detour.kind) : null;
   }
 
-  #suspectMember(): void {
-    this.#isLeaderNext = this.#latest?.target === null;
-    this.#request.detour?.route.leaders.refresh();
+  /** `silent` is the member that was addressed by name, and has not replied. */
+  #suspectMember(silent: Target | null = null): void {
+    this.#isAlternativeNext = this.#latest?.target === null;
+    this.#callRoll(silent);
+  }
+
+  #callRoll(silent: Target | null): void {
+    const rollCall = this.#request.detour?.route.rollCall;
+    this.#search?.cancel();
+    this.#search = rollCall?.suspect(silent?.name ?? null, () => this.#askStandby()) ?? null;
+  }
+
+  /** A long poll stays open, because its member may be waiting rather than hanging. */
+  #checkLongPoll(): void {
+    if (this.#request.detour!.route.rollCall.use() === null) this.#callRoll(null);
+    else this.#askStandby();
+  }
+
+  /** The regular attempts continue, so only the success of this one counts. */
+  #askStandby(): void {
+    const { budget, clock } = this.#ports;
+    const { detour, pin } = this.#request;
+    const { standby: name, isLeaderless } = detour!.route.rollCall;
+    const isAsked = [...this.#open.values()].some(({ target }) => (target?.name ?? null) === name);
+    // Some logins may not address a member by name, but any member's reply is acceptable now.
+    if (isAsked || (name === null && !isLeaderless)) return;
+    const target: Target | null = name === null ? null : { name, reason: 'standby' };
+    this.#search = budget.after(pin.channel, 0, () =>
+      this.#guard(() => this.#openAttempt({ atMs: clock.monotonicMs(), target }, true)),
+    );
   }
 
   #hedge(): void {
     const { pin } = this.#request;
-    this.#suspectMember();
+    this.#suspectMember(this.#latest?.target);
     this.#ports.connection.noteFailure(pin, 'NO_ANSWER');
     this.#deadline.call.failure = this.#failure ?? noReply(pin.channel);
     if (this.#mayRetryIn(0)) this.#retryIn(0);
@@ -295,7 +353,7 @@ class PendingRequest<T> {
       case 'reply': {
         const result = classifyReply(this.#request, outcome.message, isDetour);
         if ('value' in result) return this.#succeed(result.value, attempt);
-        if (isDetour) return this.#leaveDetour(attempt);
+        if (isDetour && !this.#isLastWord(attempt, result.why)) return this.#leaveDetour(attempt);
         return this.#rejected(attempt, result.why, result.isUnexpected);
       }
       case 'noResponders':
@@ -323,9 +381,9 @@ class PendingRequest<T> {
     if (attempt !== first) {
       this.#ports.budget.reward();
       // A member that takes this long to report its lag delays a read as much as a silent one.
-      const wasDelayed = attempt.target !== null && attempt.atMs - first.atMs >= HEDGE_MS_MIN;
+      const wasDelayed = attempt.target !== null && attempt.atMs - first.atMs >= READ_SILENCE_MS;
       const hasOvertaken = this.#open.size > 0;
-      if (first.target !== null && detour?.kind) detour.route.leaveDetour(detour.kind);
+      if (first.target?.reason === 'leader' && detour?.kind) detour.route.leaveDetour(detour.kind);
       else if (hasOvertaken || wasDelayed) detour?.route.startDetour(tookMs, concurrency);
     }
     this.#release();
@@ -335,8 +393,18 @@ class PendingRequest<T> {
   /** An orderer that is addressed by name speaks only for itself, so its errors decide nothing. */
   #leaveDetour(attempt: Attempt): void {
     const { route, kind } = this.#request.detour!;
-    if (kind !== null) route.leaveDetour(kind);
-    if (attempt === this.#latest) this.#retryNow();
+    if (kind !== null && attempt.target?.reason === 'leader') route.leaveDetour(kind);
+    if (attempt !== this.#latest) return;
+    const { standby } = route.rollCall;
+    this.#isAlternativeNext = standby !== null && standby !== attempt.target?.name;
+    this.#retryNow();
+  }
+
+  /** Without a leader, no other member knows better, and the others may never reply. */
+  #isLastWord(attempt: Attempt, { error: { code } }: Rejection): boolean {
+    const { detour, policy } = this.#request;
+    const needsQuorum = code === 'NO_LEADER' || code === policy.finalCode;
+    return needsQuorum && attempt === this.#latest && detour!.route.rollCall.isLeaderless;
   }
 
   #rejected(attempt: Attempt, why: Rejection, isUnexpected = false): void {
@@ -467,8 +535,9 @@ class PendingRequest<T> {
     this.#state = 'abandoned';
     this.#aborting?.cancel();
     this.#expiry?.cancel();
+    this.#search?.cancel();
     this.#next?.cancel();
-    this.#next = this.#ports.connection.afterSilence(HEDGE_MS_MIN, () => this.#release());
+    this.#next = this.#ports.connection.afterSilence(READ_SILENCE_MS, () => this.#release());
     this.#caller.reject(error);
   }
 
@@ -499,7 +568,8 @@ class PendingRequest<T> {
     this.#state = 'inactive';
     this.#closing?.cancel();
     this.#aborting?.cancel();
-    for (const attempt of this.#open) attempt.cancel();
+    this.#search?.cancel();
+    for (const attempt of this.#open.keys()) attempt.cancel();
     this.#expiry?.cancel();
     this.#stopWaiting();
   }

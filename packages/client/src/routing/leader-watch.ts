@@ -27,6 +27,7 @@ import {
   matchesRequest,
   type RequestOutcome,
   type Subjects,
+  withDefaults,
 } from '@cairn/transport';
 import type { RetryBudget } from '../flow-control/budget.ts';
 import type { ChannelPin } from '../pin.ts';
@@ -40,7 +41,7 @@ const REFRESH_REQUESTS_MAX = 3;
 /** The silence after its last request at which a query reports that no leader is known. */
 const QUERY_SILENCE_MS = 250;
 /** A request outlasts its query, so that the reply of a distant orderer still counts. */
-const REQUEST_TIMEOUT_MS = 10_000;
+export const INFO_TIMEOUT_MS = 10_000;
 /** The polling interval grows by this factor, so that many clients do not disrupt an election. */
 const POLL_BACKOFF_FACTOR = 1.5;
 const POLL_INTERVAL_MS_MIN = 50;
@@ -85,6 +86,8 @@ interface WatchPorts {
 export class LeaderWatch {
   /** Set if the channel has one member, so that a read gains nothing by addressing the leader. */
   isSoleMember = false;
+  /** The members in the latest `info` reply. A hint, which may be stale. */
+  members: readonly string[] = [];
   readonly #ports: WatchPorts;
   readonly #subject: string;
   readonly #pin: ChannelPin;
@@ -117,6 +120,8 @@ export class LeaderWatch {
     message: BusMessage,
     requestedAtMs: number,
   ): Leader | null {
+    // The names become subjects.
+    this.members = members.map((member) => member.name).filter(isName);
     if (name === null || !isName(name)) return null;
     this.isSoleMember = members.length <= 1;
     const sinceMs = sinceMsIn(message, requestedAtMs);
@@ -247,7 +252,7 @@ export class LeaderWatch {
   }
 
   #requestInfo(done: (outcome: RequestOutcome) => void): void {
-    probe(this.#ports.bus, this.#subject, REQUEST_TIMEOUT_MS, done, STALE_READ_HEADERS);
+    probe(this.#ports.bus, this.#subject, INFO_TIMEOUT_MS, done, STALE_READ_HEADERS);
   }
 
   #endQuery(query: Query, leader: Leader | null): void {
@@ -257,12 +262,18 @@ export class LeaderWatch {
     for (const done of query.callers) done(leader);
   }
 
-  /** The reply is only a hint, so an invalid one is ignored, and none affects the pin. */
   #leaderIn(outcome: RequestOutcome, requestedAtMs: number): Leader | null {
+    const leader = this.learnFrom(outcome, requestedAtMs)?.leader ?? null;
+    return leader !== null && isName(leader) ? this.#newest : null;
+  }
+
+  /** The reply is only a hint, so an invalid one is ignored, and none affects the pin. */
+  learnFrom(outcome: RequestOutcome, requestedAtMs: number): InfoReply | null {
     if (outcome.kind !== 'reply') return null;
     const info = jsonIn(outcome.message);
     if (!infoReplyShape.accepts(info) || !matchesRequest(info, this.#pin)) return null;
-    return this.noteInfo(info, outcome.message, requestedAtMs);
+    this.noteInfo(info, outcome.message, requestedAtMs);
+    return withDefaults<InfoReply>(infoReplyShape, info);
   }
 }
 

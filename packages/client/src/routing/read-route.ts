@@ -1,5 +1,8 @@
 /**
- * Steers the reads of a channel around a slow member.
+ * Chooses the member for each read of a channel, and steers reads around a slow one.
+ *
+ * A client inside an orderer prefers that orderer's copy. While members hang, or there is no leader,
+ * reads go to the standby that `roll-call.ts` has found.
  *
  * NATS normally picks any member, which spreads the load and prefers the local site. A slow member
  * then shows as a steady share of slow replies, or as a request that its own retry overtakes. Reads
@@ -16,6 +19,7 @@
 import { getOrCreate } from '@cairn/platform';
 import type { Clock } from '@cairn/platform/clock';
 import type { LeaderWatch } from './leader-watch.ts';
+import type { RollCall } from './roll-call.ts';
 
 /** A reply is slow if it takes more than twice the usual time, plus this margin. */
 const JITTER_MS = 10;
@@ -55,17 +59,35 @@ interface Detour {
 
 type LeaderView = Pick<LeaderWatch, 'known' | 'isSoleMember' | 'refresh'>;
 
+export interface RouteSources {
+  readonly leaders: LeaderView;
+  readonly rollCall: Omit<RollCall, 'noteLeader'>;
+  /** Returns the orderer in this process, if its copy is fit to serve the channel. */
+  readonly localOrderer: () => string | null;
+}
+
+/** The member to which an attempt is addressed by name. */
+export interface Target {
+  readonly name: string;
+  readonly reason: 'local' | 'standby' | 'leader';
+}
+
 export class ReadRoute {
   readonly leaders: LeaderView;
+  readonly rollCall: RouteSources['rollCall'];
+  readonly #localOrderer: () => string | null;
   readonly #clock: Clock;
   readonly #latencies = new Map<ReadKind, Latency>();
-  /** The average delay of the reads for which NATS picked the member. */
+  /** The average delay of the reads that took no detour. */
   #spreadDelayMs = 0;
   #detour: Detour | null = null;
+  #avoidsLocalUntilMs = 0;
 
-  constructor(clock: Clock, leaders: LeaderView) {
+  constructor(clock: Clock, { leaders, rollCall, localOrderer }: RouteSources) {
     this.#clock = clock;
     this.leaders = leaders;
+    this.rollCall = rollCall;
+    this.#localOrderer = localOrderer;
   }
 
   /** The orderer to address on a detour, if there is any. */
@@ -77,10 +99,35 @@ export class ReadRoute {
     return this.#latencies.get(kind)?.usualMs ?? 0;
   }
 
-  /** Returns the orderer for a first attempt, or null to let NATS choose. */
-  targetOf(kind: ReadKind): string | null {
-    const detour = this.#detourOf(kind);
-    return detour !== null && detour.delayMs <= this.#spreadDelayMs / 2 ? this.leader : null;
+  get local(): Target | null {
+    const name = this.#localOrderer();
+    if (name === null || this.#clock.monotonicMs() < this.#avoidsLocalUntilMs) return null;
+    return { name, reason: 'local' };
+  }
+
+  /** The member for a retry, after the member that NATS chose was silent or lagged. */
+  get alternative(): Target | null {
+    return targetFor('standby', this.rollCall.standby) ?? targetFor('leader', this.leader);
+  }
+
+  /**
+   * Returns the member for a first attempt, or null to let NATS choose. A read without a kind takes
+   * no detour to the leader.
+   */
+  targetOf(kind: ReadKind | null): Target | null {
+    const standby = targetFor('standby', this.rollCall.use());
+    const detour = kind === null ? null : this.#detourOf(kind);
+    const isFaster = detour !== null && detour.delayMs <= this.#spreadDelayMs / 2;
+    if (!isFaster) return this.local ?? standby;
+    return standby ?? targetFor('leader', this.leader) ?? this.local;
+  }
+
+  /** Lets the next read reach another member, because a reply has failed verification. */
+  distrust(kind: ReadKind): void {
+    this.leaveDetour(kind);
+    this.rollCall.distrustStandby();
+    this.#avoidsLocalUntilMs =
+      this.#clock.monotonicMs() + DETOUR_DURATION_FACTOR * SLOW_REPLY_MS_MAX;
   }
 
   #detourOf(kind: ReadKind): Detour | null {
@@ -93,22 +140,23 @@ export class ReadRoute {
    * `target` is where the read was first sent, `tookMs` includes its retries, and `concurrency` is
    * the number of reads that were in flight with it.
    */
-  noteReply(kind: ReadKind, target: string | null, tookMs: number, concurrency: number): void {
+  noteReply(kind: ReadKind, target: Target | null, tookMs: number, concurrency: number): void {
     const create = () => ({ usualMs: tookMs, baselineMs: tookMs, score: 0 });
     const latency = getOrCreate(this.#latencies, kind, create);
     latency.usualMs = Math.min(tookMs, latency.usualMs * 1.1 + 0.1);
     // The time for a page of history depends on how many blocks the orderer must read and hash.
-    if (kind === 'history') return;
+    if (kind === 'history' || target?.reason === 'standby') return;
+    const isDetour = target?.reason === 'leader';
     const weight = 1 / (AVERAGED_ROUND_TRIPS * concurrency);
     latency.baselineMs = Math.min(tookMs, latency.baselineMs * (1 + weight));
     // One outlier, such as a large block on a slow link, must not decide the comparison.
     const outlierMs = Math.max(SLOW_REPLY_MS_MAX, 4 * this.#spreadDelayMs);
     const delayMs = Math.min(tookMs - latency.baselineMs, outlierMs);
     const detour = this.#detourOf(kind);
-    if (target === null) this.#spreadDelayMs += weight * (delayMs - this.#spreadDelayMs);
+    if (!isDetour) this.#spreadDelayMs += weight * (delayMs - this.#spreadDelayMs);
     else if (detour !== null) detour.delayMs += weight * (delayMs - detour.delayMs);
     // Starting again would discard the evidence that the leader is no faster.
-    if (target !== null || detour !== null) return;
+    if (isDetour || detour !== null) return;
     const isSlow = tookMs > 2 * latency.usualMs + JITTER_MS;
     latency.score = Math.max(0, latency.score + (isSlow ? SLOW_REPLY_SCORE : -1));
     if (latency.score < SLOWNESS_SCORE_MAX) return;
@@ -130,3 +178,6 @@ export class ReadRoute {
     this.#detour?.excluded.add(kind);
   }
 }
+
+const targetFor = (reason: Target['reason'], name: string | null): Target | null =>
+  name === null ? null : { name, reason };

@@ -59,7 +59,7 @@ export class ChannelStreams {
     this.ports = ports;
     this.#pin = pin;
     const readHeight = (deadline: Deadline) => reader.height(deadline);
-    const idle = { ports, subjects, pin, readHeight, live: null, cursors: 0 };
+    const idle = { ports, subjects, pin, readHeight, route: reader.route, live: null, cursors: 0 };
     this.#live = { bytes: { ...idle, content: 'bytes' }, header: { ...idle, content: 'header' } };
   }
 

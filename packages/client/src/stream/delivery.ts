@@ -2,6 +2,9 @@
  * Receives one stream of blocks from one orderer, until the stream ends or fails. Several consumers
  * can take the same messages. Nothing here is verified.
  *
+ * NATS chooses the orderer, unless the stream has a target. A target speaks only for itself, so its
+ * rejection is no failure, and the consumer then lets NATS choose.
+ *
  * A message is acknowledged only when the fastest consumer requests a later block. A slow consumer
  * that is alone thus applies backpressure, and the sender's window bounds its buffer. Messages that
  * slower consumers may still need are retained up to `RETAINED_BYTES_MAX`.
@@ -11,6 +14,7 @@ import type { Cancellable } from '@cairn/platform/clock';
 import {
   type BusMessage,
   errorRow,
+  fetchPrefixes,
   headerNames,
   inboxPrefixOf,
   isErrorCode,
@@ -24,10 +28,12 @@ import {
   type Subjects,
   type Subscription,
 } from '@cairn/transport';
+import { READ_SILENCE_MS } from '../limits.ts';
 import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import { probe, STALE_READ_HEADERS } from '../routing/discovery.ts';
+import type { ReadRoute } from '../routing/read-route.ts';
 import { checkRemoval } from '../routing/removal.ts';
 import type { ProbedStream, SenderProbes } from '../routing/sender-probes.ts';
 
@@ -58,6 +64,15 @@ export interface StreamSource {
   readonly pin: ChannelPin;
   /** A stream carries either canonical bytes or the JSON of each block without its transactions. */
   readonly content: 'bytes' | 'header';
+  readonly route: ReadRoute;
+}
+
+export interface StreamRequest {
+  readonly start: number;
+  readonly stop: number | null;
+  readonly isRetry: boolean;
+  /** The orderer to address by name. */
+  readonly target: string | null;
 }
 
 export interface BlockMessage {
@@ -71,7 +86,7 @@ export interface BlockMessage {
   isShared: boolean;
 }
 
-/** `why` is null if nothing has failed, but the consumer was too slow to stay on this stream. */
+/** `why` is null if nothing has failed: the consumer was too slow, or the target has declined. */
 export interface StreamEnd {
   readonly kind: 'end';
   readonly why: Rejection | null;
@@ -93,6 +108,7 @@ export class Delivery {
   isServed = false;
   /** False once the stream has ended or has failed a consumer, and for a range with an end. */
   isJoinable: boolean;
+  readonly target: string | null;
   readonly #source: StreamSource;
   readonly #subscription: Subscription;
   readonly #watch: Cancellable;
@@ -111,13 +127,15 @@ export class Delivery {
   #promptAcknowledgments = 0;
   #silence: Cancellable | null = null;
   #probe: Cancellable | null = null;
+  #search: Cancellable | null = null;
   /** Null if the sending orderer is unknown. */
   #sender: (ProbedStream & { readonly probes: SenderProbes }) | null = null;
 
-  constructor(source: StreamSource, start: number, stop: number | null, isRetry: boolean) {
+  constructor(source: StreamSource, { start, stop, isRetry, target }: StreamRequest) {
     const { ports, subjects, content, pin } = source;
     const { bus, connection } = ports;
     this.#source = source;
+    this.target = target;
     this.next = this.#demanded = this.#acknowledged = start;
     this.isJoinable = stop === null;
     const reply = bus.createInbox();
@@ -125,14 +143,21 @@ export class Delivery {
     this.#watch = connection.onChange((connected) => {
       if (!connected) this.close(connection.disconnection);
     });
-    const body = { start, ...(stop !== null && { stop }), content };
+    const body = JSON.stringify({ start, ...(stop !== null && { stop }), content });
     const headers = {
       [headerNames.blocksMax]: String(BATCH_BLOCKS_MAX),
       [headerNames.paced]: 'true',
       ...pinHeaders(pin),
     };
-    bus.publish(subjects.deliver(pin.channel), utf8(JSON.stringify(body)), { reply, headers });
+    const [subject, text] =
+      target === null
+        ? [subjects.deliver(pin.channel), body]
+        : [subjects.fetchFrom(pin.channel, target), fetchPrefixes.deliver + body];
+    bus.publish(subject, utf8(text), { reply, headers });
     bus.flush();
+    // A stream that starts at a future block is silent until its first heartbeat.
+    if (start < pin.height)
+      this.#search = connection.afterSilence(READ_SILENCE_MS, () => this.#findStandby());
     this.#listen(isRetry ? SILENCE_TIMEOUT_MS : FIRST_MESSAGE_TIMEOUT_MS);
     if (isRetry)
       this.#probe = ports.budget.after(pin.channel, FIRST_PROBE_DELAY_MS, () =>
@@ -160,6 +185,17 @@ export class Delivery {
     return message;
   }
 
+  /** Gives up early if members hang, but not if the sender is only waiting for its disk or archive. */
+  #findStandby(): void {
+    const { rollCall } = this.#source.route;
+    const leave = (): void => {
+      const { standby } = rollCall;
+      if (standby !== null && standby !== this.target) this.close(interrupted('did not start'));
+    };
+    this.#search = rollCall.suspect(this.target, leave);
+    leave();
+  }
+
   /** Fails the stream if the login has lost access. A denied stream request looks like silence. */
   #probeAccess(): void {
     const { ports, subjects, pin } = this.#source;
@@ -176,9 +212,8 @@ export class Delivery {
     this.#end = { kind: 'end', why };
     this.isJoinable = false;
     this.#unacknowledged = [];
-    for (const each of [this.#silence, this.#probe, this.#acknowledgeTimer, this.#watch]) {
-      each?.cancel();
-    }
+    const timers = [this.#silence, this.#probe, this.#search, this.#acknowledgeTimer, this.#watch];
+    for (const each of timers) each?.cancel();
     this.#sender?.probes.streams.delete(this.#sender);
     this.#subscription.close();
     this.#wakeConsumers();
@@ -233,8 +268,11 @@ export class Delivery {
     if (this.#end !== null || isPublishAcknowledgement(message)) return;
     const status = message.header(headerNames.status);
     const number = message.header(headerNames.block);
-    if (status !== '100' && number === undefined)
-      return this.close(rejectionOf(message, this.next, this.#source));
+    if (status !== '100' && number === undefined) {
+      const hasDeclined = this.target !== null && !this.isServed;
+      return this.close(hasDeclined ? null : rejectionOf(message, this.next, this.#source));
+    }
+    this.#search?.cancel();
     if (!this.isServed) this.#watchSender(senderOf(message));
     this.#listen(SILENCE_TIMEOUT_MS);
     this.#probeSenderAfter(FIRST_PROBE_DELAY_MS);

@@ -9,7 +9,13 @@
  */
 import type { Rejection } from '@cairn/transport';
 import type { HeightSource } from '../retry/height-check.ts';
-import { type BlockMessage, Delivery, type StreamEnd, type StreamSource } from './delivery.ts';
+import {
+  type BlockMessage,
+  Delivery,
+  type StreamEnd,
+  type StreamRequest,
+  type StreamSource,
+} from './delivery.ts';
 
 export interface LiveStream extends StreamSource, Pick<HeightSource, 'readHeight'> {
   live: Delivery | null;
@@ -28,14 +34,19 @@ export class Cursor {
   #end: StreamEnd | null = null;
   #isServed = false;
 
-  constructor(shared: LiveStream, start: number, stop: number | null, isRetry: boolean) {
+  constructor(shared: LiveStream, request: StreamRequest) {
     const { live } = shared;
     this.#shared = shared;
     this.#delivery =
-      live?.isJoinable && live.covers(start) ? live : new Delivery(shared, start, stop, isRetry);
+      live?.isJoinable && live.covers(request.start) ? live : new Delivery(shared, request);
     this.#delivery.consumers.add(this);
     shared.cursors++;
     this.#promote();
+  }
+
+  /** The orderer that the current stream has addressed by name. */
+  get target(): string | null {
+    return this.#delivery.target;
   }
 
   /** Waits for the message with this block, and marks all earlier blocks as processed. */

@@ -51,7 +51,7 @@ export type Check<T> = (
 
 /** The bus has no event for a failed reconnection, so a waiting stream polls for the reason. */
 const LOGIN_CHECK_INTERVAL_MS = 1_000;
-/** A stream cannot address the leader, and NATS may pick a cut-off member several times in a row. */
+/** NATS may pick a cut-off member several times in a row. */
 const PROMPT_RETRIES_MAX = 8;
 
 interface Progress {
@@ -59,6 +59,8 @@ interface Progress {
   atMs: number;
   /** The number of streams that have failed since the last block. */
   failures: number;
+  /** The orderer that was addressed by name for the previous stream. */
+  previousTarget: string | null;
   readonly outage: OutageReporter;
 }
 
@@ -71,7 +73,8 @@ export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
   const { budget, clock, connection, random } = ports;
   const { from, to, stallTimeoutMs, signal, onConnectionChange } = options;
   const outage = new OutageReporter(onConnectionChange);
-  const progress = { next: from, atMs: clock.monotonicMs(), failures: 0, outage };
+  const atMs = clock.monotonicMs();
+  const progress: Progress = { next: from, atMs, failures: 0, previousTarget: null, outage };
   let mismatches = 0;
   while (to === null || progress.next <= to) {
     await waitForConnection(ports, options, progress);
@@ -123,7 +126,7 @@ async function waitForConnection(
   }
 }
 
-/** Returns the reason for an interruption, or null if the range is complete or the consumer lagged. */
+/** Returns the reason for an interruption, or null if the range is complete or nothing has failed. */
 async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
   shared: LiveStream,
   { to, kind, stallTimeoutMs, signal }: StreamOptions,
@@ -131,7 +134,9 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
   check: Check<T>,
 ): AsyncGenerator<T, Rejection | null, undefined> {
   const { budget, clock } = shared.ports;
-  const cursor = new Cursor(shared, progress.next, to, progress.failures > 0);
+  const isRetry = progress.failures > 0;
+  const target = chooseTarget(shared, progress);
+  const cursor = new Cursor(shared, { start: progress.next, stop: to, isRetry, target });
   const listener = onAbort(signal, () => cursor.close());
   try {
     while (to === null || progress.next <= to) {
@@ -168,9 +173,20 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
     }
     return null;
   } finally {
+    progress.previousTarget = cursor.target;
     listener.cancel();
     cursor.close();
   }
+}
+
+/**
+ * NATS chooses after every stream that had a target, so that any member can take over. A standby
+ * gets no stream that waits for new blocks, because the wait gains nothing from it.
+ */
+function chooseTarget({ route, pin }: LiveStream, progress: Progress): string | null {
+  if (progress.previousTarget !== null) return null;
+  const local = progress.failures === 0 ? route.local : null;
+  return local?.name ?? (progress.next < pin.height ? route.rollCall.use() : null);
 }
 
 /** A stream on an idle channel never fails by itself, so a timeout ends the wait. */

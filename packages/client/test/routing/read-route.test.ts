@@ -1,11 +1,24 @@
 import { describe, expect, test } from 'vitest';
-import { type ReadKind, ReadRoute } from '../../src/routing/read-route.ts';
+import { type ReadKind, ReadRoute, type Target } from '../../src/routing/read-route.ts';
 import { seededRandom, VirtualTime } from '../support/virtual-time.ts';
+
+const LEADER: Target = { name: 'leader', reason: 'leader' };
+
+function createRoute(clock = new VirtualTime(), local: string | null = null): ReadRoute {
+  const leaders = { known: LEADER.name, isSoleMember: false, refresh: () => {} };
+  const rollCall = {
+    standby: null,
+    isLeaderless: false,
+    use: () => null,
+    suspect: () => ({ cancel: () => {} }),
+    distrustStandby: () => {},
+  };
+  return new ReadRoute(clock, { leaders, rollCall, localOrderer: () => local });
+}
 
 /** Returns a route that has seen every third reply of this kind take 100 ms instead of 5. */
 function afterUnevenReplies(kind: ReadKind): ReadRoute {
-  const leaders = { known: 'orderer1', isSoleMember: false, refresh: () => {} };
-  const route = new ReadRoute(new VirtualTime(), leaders);
+  const route = createRoute();
   for (let count = 1; count <= 30; count++) {
     route.noteReply(kind, null, count % 3 === 0 ? 100 : 5, 1);
   }
@@ -14,7 +27,7 @@ function afterUnevenReplies(kind: ReadKind): ReadRoute {
 
 test('a steady share of slow replies sends every kind of read to the leader', () => {
   const route = afterUnevenReplies('key');
-  expect([route.targetOf('key'), route.targetOf('history')]).toEqual(['orderer1', 'orderer1']);
+  expect([route.targetOf('key'), route.targetOf('history')]).toEqual([LEADER, LEADER]);
 });
 
 test("slow pages of a key's history stay spread over the members", () => {
@@ -25,8 +38,27 @@ test("slow pages of a key's history stay spread over the members", () => {
 test('one large download does not end a detour', () => {
   const route = afterUnevenReplies('block');
   route.startDetour(300, 1);
-  route.noteReply('block', 'orderer1', 5_000, 1);
-  expect(route.targetOf('block')).toBe('orderer1');
+  route.noteReply('block', LEADER, 5_000, 1);
+  expect(route.targetOf('block')).toEqual(LEADER);
+});
+
+test('reads prefer the local copy, unless it is slow', () => {
+  const route = createRoute(new VirtualTime(), 'local');
+  const local = route.targetOf('block');
+  expect(local).toEqual({ name: 'local', reason: 'local' });
+  for (let count = 1; count <= 30; count++) {
+    route.noteReply('block', local, count % 3 === 0 ? 100 : 5, 1);
+  }
+  expect(route.targetOf('block')).toEqual(LEADER);
+});
+
+test('reads avoid the local copy for a while after a reply fails verification', async () => {
+  const time = new VirtualTime();
+  const route = createRoute(time, 'local');
+  route.distrust('block');
+  expect(route.targetOf('block')).toBeNull();
+  await time.pass(30_000);
+  expect(route.targetOf('block')?.name).toBe('local');
 });
 
 interface Member {
@@ -47,7 +79,7 @@ function startCallers(count: number, serviceMs: number, seed = 1) {
   let nowMs = 0;
   // Stepping through `VirtualTime` would take seconds for this many replies.
   const clock = Object.assign(new VirtualTime(), { monotonicMs: () => nowMs });
-  const route = new ReadRoute(clock, { known: 'leader', isSoleMember: false, refresh: () => {} });
+  const route = createRoute(clock);
   const send = () => {
     const target = route.targetOf('block');
     const member = target === null ? members[random.below(3)]! : leader;

@@ -16,9 +16,10 @@
  *   can be removed and re-created under the same name, so clients that know the channel id include
  *   it.
  */
-import { CONFIG_BYTES_MAX } from '@cairn/ledger';
+import { CONFIG_BYTES_MAX, utf8 } from '@cairn/ledger';
 import {
   channelMismatch,
+  fetchPrefixes,
   findIgnoredHeader,
   headerNames,
   type ServiceEndpoint,
@@ -65,8 +66,14 @@ type IsForChannel = (request: ServiceRequest) => boolean;
 
 const always: IsForChannel = () => true;
 
-/** A client that takes this orderer for the leader wants the channel's answer. */
+/** A client that names this orderer only to avoid other members wants the channel's answer. */
 const isDetour: IsForChannel = (request) => request.header(headerNames.detour) !== undefined;
+
+/** A stream from a named orderer uses `fetch`, because NATS permissions cover no other subject. */
+const DELIVER_PREFIX = utf8(fetchPrefixes.deliver);
+
+const isDeliverRequest = ({ payload }: ServiceRequest): boolean =>
+  DELIVER_PREFIX.every((byte, at) => payload[at] === byte);
 
 export class ChannelEndpoints {
   readonly #context: EndpointContext;
@@ -191,9 +198,14 @@ export class ChannelEndpoints {
    * Handles an `info` request for this channel that NATS delivered to the orderer-wide endpoint.
    */
   handleInfo(request: ServiceRequest): true {
-    handleInfoHere(this.#context, request);
+    if (isDetour(request)) this.#handleNamedInfo(request);
+    else handleInfoHere(this.#context, request);
     return true;
   }
+
+  readonly #handleNamedInfo = this.#handler(isDetour, (request) =>
+    (isDetour(request) ? handleInfo : handleInfoHere)(this.#context, request),
+  );
 
   /**
    * The reason why clients should use another orderer, or null if this orderer is in the NATS queue
@@ -237,10 +249,14 @@ export class ChannelEndpoints {
     const fetch = this.#readHandler('fetch', isDetour, (request) =>
       handleFetch(this.#context, request, null),
     );
-    const info = this.#handler(isDetour, (request) => handleInfoHere(this.#context, request));
+    const deliver = this.#readHandler('deliver', always, (request) =>
+      this.#deliver.handle(request, request.payload.subarray(DELIVER_PREFIX.length)),
+    );
+    const read: Handle = (request) => (isDeliverRequest(request) ? deliver : fetch)(request);
+    const info = this.#handleNamedInfo;
     const [submit, batch] = [this.#submission(readSubmit), this.#submission(readBatch)];
     return [
-      { name: 'fetch-here', subject: subjects.fetchFrom(name, ordererName), handle: fetch },
+      { name: 'fetch-here', subject: subjects.fetchFrom(name, ordererName), handle: read },
       { name: 'info-here', subject: subjects.infoFrom(name, ordererName), handle: info },
       { name: 'submit-here', subject: subjects.submitTo(name, ordererName), ...submit },
       { name: 'batch-here', subject: subjects.batchTo(name, ordererName), ...batch },

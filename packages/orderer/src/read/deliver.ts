@@ -146,9 +146,9 @@ export class DeliverEndpoint {
     this.#context = context;
   }
 
-  handle(request: ServiceRequest): void {
+  handle(request: ServiceRequest, body = request.payload): void {
     const { channel, queryLeader } = this.#context;
-    const parsed = readDeliverRequest(request.payload);
+    const parsed = readDeliverRequest(body);
     const { reply } = request;
     const user = senderOf(request);
     const blocksMax = readBlocksMax(request);

@@ -3,11 +3,19 @@
  * formats. Each request reads at most 256 records per tree level.
  */
 import { formatNote, formatUpdate, type Tile, tileWidthAt, utf8 } from '@cairn/ledger';
-import { contentTypes, headerNames, type ServiceRequest, type TreeRead } from '@cairn/transport';
+import {
+  contentTypes,
+  type HeaderRecord,
+  headerNames,
+  type ServiceRequest,
+  type TreeRead,
+} from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import type { PendingRead } from '../requests/context.ts';
 import { respondRejection, TOO_MANY_WAITING_MESSAGE } from '../requests/replies.ts';
 import { respondOrFetch, respondWhenVisible } from './block-reads.ts';
+
+const LEADERLESS_HEADERS: HeaderRecord = { [headerNames.leaderless]: 'true' };
 
 export function handleTreeRead(pending: PendingRead, read: TreeRead): void {
   const { context, request } = pending;
@@ -31,7 +39,8 @@ function respondCheckpoint({ context, request }: PendingRead, size: number | nul
   const { certification } = channel;
   const { newest } = certification;
   if (newest === null) return rejectUncertified(channel, request);
-  if (size === null) return respondText(request, formatNote(newest));
+  const headers = channel.leader.isMissingFor(0, channel.peers) ? LEADERLESS_HEADERS : {};
+  if (size === null) return respondText(request, formatNote(newest), headers);
   if (size > newest.size) {
     const message = `The newest checkpoint of this orderer has ${newest.size} blocks, not ${size}. Try another orderer.`;
     return rejectUncertified(channel, request, message);
@@ -39,7 +48,7 @@ function respondCheckpoint({ context, request }: PendingRead, size: number | nul
   const proof = prefetcher.attempt('sequential', () =>
     certification.consistency(size, newest.size),
   );
-  respondText(request, formatUpdate(size, proof, newest));
+  respondText(request, formatUpdate(size, proof, newest), headers);
 }
 
 function respondHandover(channel: Channel, request: ServiceRequest, block: number): void {
@@ -105,7 +114,7 @@ function rejectUncertified(channel: Channel, request: ServiceRequest, why?: stri
   respondRejection(request, channel.identity, 'NOT_CERTIFIED', { message });
 }
 
-function respondText(request: ServiceRequest, text: string): void {
-  const headers = { [headerNames.contentType]: 'text/plain; charset=utf-8' };
+function respondText(request: ServiceRequest, text: string, extra: HeaderRecord = {}): void {
+  const headers = { ...extra, [headerNames.contentType]: 'text/plain; charset=utf-8' };
   if (!request.respond(utf8(text), headers)) respondRejection(request, {}, 'REPLY_TOO_LARGE');
 }

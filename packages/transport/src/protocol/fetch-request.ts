@@ -59,7 +59,12 @@ export interface InvalidFetch {
 }
 
 /** With these prefixes, `fetch` on a named orderer gives the same reply as the shared subject. */
-export const fetchPrefixes = { transaction: 'transaction ', confirmed: 'confirmed ' } as const;
+export const fetchPrefixes = {
+  transaction: 'transaction ',
+  confirmed: 'confirmed ',
+  /** Followed by the body of a `deliver` request. It opens a stream, so it is no `FetchRequest`. */
+  deliver: 'deliver ',
+} as const;
 
 export function formatFetchRequest(request: FetchRequest): string {
   switch (request.kind) {

@@ -78,6 +78,8 @@ export const headerNames = {
   peer: 'Cairn-Peer',
   /** Marks a read that names an orderer only as a shortcut, and still needs the channel's answer. */
   detour: 'Cairn-Detour',
+  /** Marks a checkpoint from an orderer without a leader. Other members may have a newer one. */
+  leaderless: 'Cairn-Leaderless',
   traceparent: 'traceparent',
   tracestate: 'tracestate',
 } as const;
