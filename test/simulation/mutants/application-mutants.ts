@@ -69,7 +69,7 @@ export const applicationMutants: readonly Mutant[] = [
     name: 'retry sent to any member',
     does: 'every retry of a read can reach the same faulty member',
     file: 'packages/client/src/retry/retry.ts',
-    find: 'if (this.#isLeaderNext) return detour.route.leader;',
+    find: 'if (this.#isAlternativeNext) return detour.route.alternative;',
     replace: '',
   },
   {

@@ -51,7 +51,7 @@ export type Check<T> = (
 
 /** The bus has no event for a failed reconnection, so a waiting stream polls for the reason. */
 const LOGIN_CHECK_INTERVAL_MS = 1_000;
-/** NATS may pick a cut-off member several times in a row. */
+/** For a stream that waits for new blocks, NATS may pick a cut-off member several times in a row. */
 const PROMPT_RETRIES_MAX = 8;
 
 interface Progress {
@@ -61,6 +61,8 @@ interface Progress {
   failures: number;
   /** The orderer that was addressed by name for the previous stream. */
   previousTarget: string | null;
+  /** Whether the previous stream ended because its orderer had no leader. */
+  wasLeaderless: boolean;
   readonly outage: OutageReporter;
 }
 
@@ -74,12 +76,20 @@ export async function* streamBlocks<T extends Pick<HeaderJson, 'kind'>>(
   const { from, to, stallTimeoutMs, signal, onConnectionChange } = options;
   const outage = new OutageReporter(onConnectionChange);
   const atMs = clock.monotonicMs();
-  const progress: Progress = { next: from, atMs, failures: 0, previousTarget: null, outage };
+  const progress: Progress = {
+    next: from,
+    atMs,
+    failures: 0,
+    previousTarget: null,
+    wasLeaderless: false,
+    outage,
+  };
   let mismatches = 0;
   while (to === null || progress.next <= to) {
     await waitForConnection(ports, options, progress);
     signal.throwIfAborted();
     const why = yield* readStream(shared, options, progress, check);
+    progress.wasLeaderless = why?.error.code === 'NO_LEADER';
     if (why === null) continue;
     const { code, retryable, retryAfterMs = null } = why.error;
     connection.noteFailure(pin, code);
@@ -180,13 +190,14 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
 }
 
 /**
- * NATS chooses after every stream that had a target, so that any member can take over. A standby
- * gets no stream that waits for new blocks, because the wait gains nothing from it.
+ * NATS chooses after every stream that had a target, so that any member can take over. It also
+ * chooses for a stream that waits for new blocks, which would not notice soon that its target hangs.
  */
 function chooseTarget({ route, pin }: LiveStream, progress: Progress): string | null {
   if (progress.previousTarget !== null) return null;
   const local = progress.failures === 0 ? route.local : null;
-  return local?.name ?? (progress.next < pin.height ? route.rollCall.use() : null);
+  if (local !== null || progress.next >= pin.height) return local?.name ?? null;
+  return route.rollCall.use() ?? (progress.wasLeaderless ? route.leader : null);
 }
 
 /** A stream on an idle channel never fails by itself, so a timeout ends the wait. */
