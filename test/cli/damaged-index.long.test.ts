@@ -6,15 +6,16 @@ import { readdirSync, rmSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { openLmdbDisk } from '@cairn/store';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { copyData } from '../support/copy-data.ts';
-import { makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { anyFreePorts, commandsIn } from './support.ts';
 
-const directory = makeGuardedDirectory('cairn-damaged-index-', { hasDetached: true });
-const dir = join(directory.path, '.cairn');
-const data = join(dir, 'data', 'orderer1');
-const { here, done, startUnready } = commandsIn(dir);
+let directory: GuardedDirectory;
+let data: string;
+let commands: ReturnType<typeof commandsIn>;
+const here = (...words: string[]) => commands.here(...words);
+const done = (...words: string[]) => commands.done(...words);
 
 const submit = async (): Promise<unknown> => {
   const { block, index } = JSON.parse(
@@ -39,59 +40,62 @@ async function flipBits(backup: string, table: string): Promise<number> {
   return records.length;
 }
 
-beforeAll(() => done('up', '--orderers', '1', ...anyFreePorts, '--detach'), 120_000);
+beforeEach(async () => {
+  directory = makeGuardedDirectory('cairn-damaged-index-', { hasDetached: true });
+  const dir = join(directory.path, '.cairn');
+  data = join(dir, 'data', 'orderer1');
+  commands = commandsIn(dir);
+  await done('up', '--orderers', '1', ...anyFreePorts, '--detach');
+}, 120_000);
 
-afterAll(async () => {
+afterEach(async () => {
   await here('down');
   await directory.remove();
 });
 
-test.each([
-  ['page', 'p'],
-  ['manifest', 'm'],
-])(
-  'restore reports a damaged %s, and the orderer rebuilds its index',
-  async (_, table) => {
-    const receipt = await submit();
-    const backup = join(directory.path, `backup-${table}`);
-    // The id reaches the index about a second after its receipt.
-    const backUpAndDamage = async (): Promise<number> => {
-      rmSync(backup, { recursive: true, force: true });
-      copyData(JSON.parse(await done('orderer', 'backup', 'orderer1', '--json')).path, backup);
-      return flipBits(backup, table);
-    };
-    await expect.poll(backUpAndDamage, { timeout: 60_000 }).toBeGreaterThan(0);
-    await done('orderer', 'kill', 'orderer1');
-    rmSync(data, { recursive: true });
-    expect(await done('orderer', 'restore', backup, 'orderer1')).toContain(
-      'The id index of mychannel is damaged. The orderer will rebuild it from the blocks.',
-    );
-    await done('orderer', 'start', 'orderer1');
-    await done('recover', '-c', 'mychannel', '--yes');
-    const status = () => done('status', '-c', 'mychannel');
-    await expect.poll(status, { timeout: 60_000 }).not.toContain('damaged');
-    expect(await submit()).toEqual(receipt);
-  },
-  180_000,
-);
+async function restoreWithDamagedTable(table: string): Promise<void> {
+  const receipt = await submit();
+  const backup = join(directory.path, `backup-${table}`);
+  // The id reaches the index about a second after its receipt.
+  const backUpAndDamage = async (): Promise<number> => {
+    rmSync(backup, { recursive: true, force: true });
+    copyData(JSON.parse(await done('orderer', 'backup', 'orderer1', '--json')).path, backup);
+    return flipBits(backup, table);
+  };
+  await expect.poll(backUpAndDamage, { timeout: 60_000 }).toBeGreaterThan(0);
+  await done('orderer', 'kill', 'orderer1');
+  rmSync(data, { recursive: true });
+  expect(await done('orderer', 'restore', backup, 'orderer1')).toContain(
+    'The id index of mychannel is damaged. The orderer will rebuild it from the blocks.',
+  );
+  await done('orderer', 'start', 'orderer1');
+  await done('recover', '-c', 'mychannel', '--yes');
+  const status = () => done('status', '-c', 'mychannel');
+  await expect.poll(status, { timeout: 60_000 }).not.toContain('damaged');
+  expect(await submit()).toEqual(receipt);
+}
 
-test('a rebuilt index is intact, and can be converted for release 0.5', async () => {
+test('restore reports a damaged page or manifest, and the rebuilt index is intact and can be converted for release 0.5', async () => {
+  for (const table of ['p', 'm']) await restoreWithDamagedTable(table);
   await done('orderer', 'stop', 'orderer1', '--force');
   await done('verify', '--data', data);
   await done('orderer', 'downgrade', data);
   expect(readdirSync(data).filter((name) => name.endsWith('.part'))).toEqual([]);
   await done('verify', '--data', data);
-}, 60_000);
+}, 180_000);
 
 test('the only voter keeps its blocks after damage to its Raft state and a recovery', async () => {
+  await submit();
+  await done('orderer', 'stop', 'orderer1', '--force');
   expect(await flipBits(data, 'S')).toBeGreaterThan(0);
-  await startUnready('orderer1');
+  await commands.startUnready('orderer1');
   await done('recover', '--all', '--yes');
   expect(await done('verify', '-c', 'mychannel')).toContain('mychannel');
-  await done('orderer', 'stop', 'orderer1', '--force');
 }, 90_000);
 
-test('the advice for an only voter with a damaged header leads to a recovery', async () => {
+test('the advice for an only voter with a damaged header leads to a recovery, and damaged blocks fail its start', async () => {
+  await submit();
+  await done('orderer', 'stop', 'orderer1', '--force');
   const file = await open(join(data, 'data.mdb'), 'r+');
   await file.write(Buffer.alloc(4096), 0, 4096, 0);
   await file.close();
@@ -106,9 +110,7 @@ test('the advice for an only voter with a damaged header leads to a recovery', a
   expect(outputs.join()).not.toMatch(/other (orderer|member)|lost its data/);
   await done('verify', '-c', 'mychannel');
   await done('orderer', 'stop', 'orderer1', '--force');
-}, 90_000);
 
-test('"orderer start" exits with an error if damaged data keeps a channel stopped', async () => {
   expect(await flipBits(data, 'B')).toBeGreaterThan(0);
   expect(await here('orderer', 'start', 'orderer1')).toMatchObject({
     exitCode: 4,
@@ -118,4 +120,4 @@ test('"orderer start" exits with an error if damaged data keeps a channel stoppe
   expect(log.slice(log.indexOf('It was kept as'))).toMatch(
     /^It was kept as(?!.*holds no channel)/s,
   );
-}, 60_000);
+}, 90_000);

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type DiskOperation, withLmdbDisk } from '@cairn/store';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
 import { fatal } from '../support/fatal.ts';
 import { startGuarded } from '../support/guarded-process.ts';
@@ -17,11 +17,11 @@ let data: string;
 const done = (...words: string[]) => commandsIn(cluster.dir).done('orderer', ...words);
 const damagedFiles = () => readdirSync(data).filter((name) => /^damaged-.*\.mdb$/.test(name));
 
-beforeAll(async () => {
+beforeEach(async () => {
   cluster = await startLocalCluster(1);
   data = cluster.clusterJson().orderers[0]!.data;
 }, 90_000);
-afterAll(() => cluster?.close());
+afterEach(() => cluster?.close());
 
 /** Makes the file too large to be checked on every start, and erases a page that no start reads. */
 async function stopAndDamage(): Promise<void> {
@@ -57,7 +57,6 @@ test('orderer start --full-check repairs damage that an ordinary start misses', 
 
 test('orderer --full-check does the same in the foreground', async () => {
   await stopAndDamage();
-  const before = damagedFiles().length;
   const config = join(cluster.dir, 'orderers', `${NAME}.yaml`);
   const orderer = await startGuarded({
     command: process.execPath,
@@ -67,5 +66,5 @@ test('orderer --full-check does the same in the foreground', async () => {
   });
   onTestFinished(() => orderer.kill());
   await until('the check has ended', () => orderer.output().includes('Every page'), 60_000);
-  expect(damagedFiles()).toHaveLength(before + 1);
+  expect(damagedFiles()).toHaveLength(1);
 }, 120_000);

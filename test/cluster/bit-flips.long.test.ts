@@ -2,7 +2,7 @@
  * Damages the data files of real orderers, which must recover fully and report their state truly.
  * CAIRN_CAMPAIGN=full adds 100 trials with random bits, and 100 that aim at each kind of page.
  */
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '@cairn/client';
@@ -17,9 +17,11 @@ import {
   regionsOf,
   seededBelow,
 } from '../support/bit-flips.ts';
-import { startCluster, type TestCluster } from '../support/cluster.ts';
+import { type LogLine, startCluster, type TestCluster } from '../support/cluster.ts';
+import { cairnHere } from '../support/command.ts';
 import { DamageCampaign } from '../support/damage-campaign.ts';
 import { applyDamage, pageMapOf } from '../support/page-damage.ts';
+import { fetchRepeatedly } from '../support/plain-nats.ts';
 import { until } from '../support/until.ts';
 
 const VICTIM = 'orderer1';
@@ -149,6 +151,31 @@ describe.each<{ orderers: number; cases: Case[] }>([
     },
     TIMEOUT_MS,
   );
+
+  // Only another member can supply an intact copy.
+  if (orderers === 1) return;
+
+  test('a payload, without a failed read, and logs the repair', async () => {
+    const id = 'payment-10';
+    const { number, hash } = blocks.get(id)!;
+    const logged = cluster.log(VICTIM).length;
+    await cluster.stop(VICTIM);
+    const path = join(cluster.place(VICTIM).data, 'data.mdb');
+    const bytes = readFileSync(path);
+    const text = id.repeat(10);
+    for (let at = bytes.indexOf(text); at >= 0; at = bytes.indexOf(text, at + payloadOf(id).length))
+      bytes[at + text.length - 1]! ^= 1;
+    writeFileSync(path, bytes);
+    await cluster.start(VICTIM);
+    await cluster.settled();
+    expect(await fetchRepeatedly(nats, number)).toEqual(new Set([hash]));
+    const isRepair = ({ msg }: LogLine) =>
+      msg.startsWith(`Repaired the damage in block ${number} `);
+    await until('the block is replaced', () => cluster.log(VICTIM).slice(logged).some(isRepair));
+    expect((await fetchBlock(number))?.block?.hash).toBe(hash);
+    const verified = await cairnHere(['verify', '-c', 'mychannel', '--dir', cluster.directory]);
+    expect(verified.exitCode, verified.stderr).toBe(0);
+  });
 });
 
 /** Zeroes the branch page that leads to the most old blocks, and to no other record. */

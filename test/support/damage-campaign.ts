@@ -177,7 +177,7 @@ export class DamageCampaign {
     }
     this.#receipts.length = BLOCKS;
     await Promise.all(cluster.names.map((name) => cluster.start(name)));
-    await cluster.waitForLeader();
+    await cluster.settled();
   }
 
   /** Runs one trial, and returns its description. Every third trial damages two members at once. */

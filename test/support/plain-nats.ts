@@ -67,3 +67,20 @@ export function batchFrame(transactions: readonly Buffer[]): Buffer {
   const parts = transactions.flatMap((bytes) => [u32(bytes.length), Buffer.from([0]), bytes]);
   return Buffer.concat([Buffer.from([1]), u32(transactions.length), ...parts]);
 }
+
+export async function fetchBlockFrom(nats: NatsConnection, subject: string, number: number) {
+  return (await nats.request(subject, String(number), { timeout: 10_000 })).json<{
+    readonly block?: { readonly hash: string };
+    readonly error?: { readonly code: string };
+  }>();
+}
+
+/** Fetches a block of `mychannel` often enough to reach every orderer. Returns hashes or error codes. */
+export async function fetchRepeatedly(nats: NatsConnection, number: number): Promise<Set<string>> {
+  const replies = new Set<string>();
+  for (let turn = 0; turn < 30; turn++) {
+    const { block, error } = await fetchBlockFrom(nats, 'cairn.mychannel.fetch', number);
+    replies.add(block?.hash ?? error!.code);
+  }
+  return replies;
+}
