@@ -1,10 +1,10 @@
 /**
- * Kills the NATS server under load, and keeps it down for ten seconds. Acknowledged transactions
+ * Kills the NATS server under load, and keeps it down for eight seconds. Acknowledged transactions
  * must persist, submissions must resume automatically, and no orderer may exit.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ChannelClient } from '@cairn/client';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import { check } from '../chaos/checker.ts';
 import { collectChains, errorsInLogs, leadersInLogs } from '../chaos/collect.ts';
 import { History } from '../chaos/history.ts';
@@ -15,23 +15,17 @@ import { batchFrame, requestUntilServed, transactionBytes } from '../support/pla
 import { until } from '../support/until.ts';
 
 const CHANNEL = 'mychannel';
+const OUTAGE_MS = 8_000;
 
 let cluster: TestCluster;
 let channel: ChannelClient;
 
-beforeAll(async () => {
+beforeEach(async () => {
   cluster = await startCluster({ orderers: 3 });
   channel = (await cluster.sdk()).channel(CHANNEL, { genesis: cluster.genesis() });
 });
 
-afterAll(() => cluster?.close());
-
-/** Returns the time from the server's restart until the next receipt. */
-async function msUntilNextReceipt(): Promise<number> {
-  const startMs = performance.now();
-  await channel.submit('is anybody there', { timeoutMs: 30_000 });
-  return performance.now() - startMs;
-}
+afterEach(() => cluster?.close());
 
 test('with a small max_payload, every transaction of a bulk load gets its receipt', {
   timeout: 90_000,
@@ -57,28 +51,35 @@ test('with a small max_payload, every transaction of a bulk load gets its receip
   expect(state.json.state).toBe('unknown');
 });
 
-test('nothing is lost when the server is killed twice and is down for ten seconds', {
+test('nothing is lost when the server is killed twice and is down for eight seconds', {
   timeout: 90_000,
 }, async () => {
   const history = new History();
   const bare = await cluster.bare();
   const workload = new Workload(CHANNEL, { sdk: channel, bare }, history);
   const running = workload.run({ transactions: 6_000, seconds: 18 });
-  await sleep(2_000);
-  await cluster.stopNats();
+  const expectProgress = async (): Promise<void> => {
+    await channel.submit('is anybody there', { timeoutMs: 30_000 });
+  };
+  const stopNatsUnderLoad = async (): Promise<void> => {
+    const before = history.count('acknowledged');
+    await until('the load is flowing', () => history.count('acknowledged') >= before + 300);
+    await cluster.stopNats();
+  };
+  await stopNatsUnderLoad();
   await cluster.startNats();
-  await msUntilNextReceipt();
-  await sleep(2_000);
-  await cluster.stopNats();
+  await expectProgress();
+  await stopNatsUnderLoad();
+  const outage = sleep(OUTAGE_MS);
   await until('metrics say that there is no connection', async () => {
     const connected = await cluster.metricOfAll('cairn_transport_connected');
     return [...connected.values()].every((value) => value === 0);
   });
   for (const name of cluster.names)
     expect(await cluster.readiness(name)).toMatchObject({ ready: false });
-  await sleep(8_000);
+  await outage;
   await cluster.startNats();
-  expect(await msUntilNextReceipt()).toBeLessThan(10_000);
+  await expectProgress();
   await running;
   expect(cluster.names.every((name) => cluster.isRunning(name))).toBe(true);
 

@@ -8,7 +8,7 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Client } from '@cairn/client';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
 import { hasProgram } from '../support/programs.ts';
@@ -30,7 +30,7 @@ describe.skipIf(!hasProgram('faketime')).sequential('orderers with wrong clocks'
   /** Sets an offset such as `+400d`, which a running process picks up within a second. */
   const setClock = (name: string, ahead: string) => writeFileSync(clockFile(name), `${ahead}\n`);
 
-  beforeAll(async () => {
+  async function start(): Promise<void> {
     cluster = await makeCluster({ orderers: 3 });
     await cluster.startNats();
     await Promise.all(
@@ -45,11 +45,8 @@ describe.skipIf(!hasProgram('faketime')).sequential('orderers with wrong clocks'
       }),
     );
     await cluster.found();
-    await cluster.waitForLeader();
     client = await cluster.sdk();
-  });
-
-  afterAll(() => cluster?.close());
+  }
 
   /** Submits a transaction, and returns how far its block's timestamp is from the true time. */
   async function offMs(): Promise<number> {
@@ -72,30 +69,44 @@ describe.skipIf(!hasProgram('faketime')).sequential('orderers with wrong clocks'
     JSON.parse((await cairnHere(['status', '--json', '--dir', cluster.directory])).stdout)
       .channels[0];
 
-  test.each([
-    ['the leader', '+400d', 400],
-    ['the leader', '-400d', -400],
-    ['a follower', '+400d', 400],
-    ['a follower', '-400d', -400],
-  ])('keep timestamps within 10 s if one of three (%s) is off by %s', async (who, ahead, days) => {
-    const leader = await cluster.waitForLeader();
-    const name = who === 'the leader' ? leader : cluster.names.find((each) => each !== leader)!;
-    setClock(name, ahead);
-    for (let block = 0; block < 20; block++) {
-      expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
-    }
-    await untilClockIs(name, days * DAY_MS);
-    expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
-    const { problems } = await status();
-    expect(problems).toMatchObject([
-      { code: 'CLOCK_OFF', message: expect.stringContaining(`The clock of ${name} is 400 days`) },
-    ]);
-    setClock(name, '+0');
-    await untilClockIs(name, 0);
-    expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
+  describe('in a minority', () => {
+    beforeAll(start);
+    afterAll(() => cluster?.close());
+
+    test.each([
+      ['the leader', '+400d', 400],
+      ['the leader', '-400d', -400],
+      ['a follower', '+400d', 400],
+      ['a follower', '-400d', -400],
+    ])(
+      'keep timestamps within 10 s if one of three (%s) is off by %s',
+      async (who, ahead, days) => {
+        const { leader } = await cluster.settled();
+        const name = who === 'the leader' ? leader : cluster.names.find((each) => each !== leader)!;
+        setClock(name, ahead);
+        for (let block = 0; block < 20; block++) {
+          expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
+        }
+        await untilClockIs(name, days * DAY_MS);
+        expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
+        const { problems } = await status();
+        expect(problems).toMatchObject([
+          {
+            code: 'CLOCK_OFF',
+            message: expect.stringContaining(`The clock of ${name} is 400 days`),
+          },
+        ]);
+        setClock(name, '+0');
+        await untilClockIs(name, 0);
+        expect(Math.abs(await offMs())).toBeLessThan(OFF_MS_MAX);
+      },
+    );
   });
 
   test('continue ordering if two of three are ahead, and status reports the offset', async () => {
+    // Timestamps never go back, so no other test can use this cluster.
+    onTestFinished(() => cluster?.close());
+    await start();
     for (const name of cluster.names.slice(0, 2)) setClock(name, '+400d');
     await until('a block is dated ahead', async () => (await offMs()) > 399 * DAY_MS);
     const codes = async () =>

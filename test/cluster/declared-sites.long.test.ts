@@ -1,15 +1,15 @@
-/** Four orderers declare the sites a, a, b and c. The tests run in order. */
+/** Four orderers declare the sites a, a, b and c. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
-import { cairn } from '../support/command.ts';
-import { until } from '../support/until.ts';
+import { type CommandResult, cairnHere } from '../support/command.ts';
 
 const sites = { orderer1: 'a', orderer2: 'a', orderer3: 'b', orderer4: 'c' };
 let cluster: TestCluster;
+let creation: CommandResult;
 
-const run = (...words: string[]) => cairn([...words, '--dir', cluster.directory]);
+const run = (...words: string[]) => cairnHere([...words, '--dir', cluster.directory]);
 
 function create(channel: string) {
   const file = join(cluster.definitions, `${channel}.yaml`);
@@ -22,24 +22,30 @@ async function readyz(name: string, query: string) {
   return { status: response.status, body: await response.json() };
 }
 
+function restartAfterTest(name: keyof typeof sites): void {
+  onTestFinished(async () => {
+    await cluster.start(name, { CAIRN_SITE: sites[name] });
+    await cluster.settled();
+  });
+}
+
 beforeAll(async () => {
   cluster = await makeCluster({ orderers: 4 });
   await cluster.startNats();
-  const start = async ([name, site]: [string, string]) => {
-    await cluster.start(name, { CAIRN_SITE: site });
-    const isServing = async () => (await cluster.metrics(name))?.has('cairn_transport_connected');
-    await until(`${name} has started`, isServing, 60_000);
-  };
-  await Promise.all(Object.entries(sites).map(start));
+  await Promise.all(
+    Object.entries(sites).map(([name, site]) => cluster.start(name, { CAIRN_SITE: site })),
+  );
+  await cluster.waitForNats();
+  creation = await create('mychannel');
+  await cluster.settled();
 }, 120_000);
 
 afterAll(() => cluster?.close());
 
-test('--replicas puts one voter in each site', async () => {
-  const { stdout, stderr } = await create('mychannel');
+test('--replicas puts one voter in each site', () => {
+  const { stdout, stderr } = creation;
   expect(JSON.parse(stdout).members).toEqual(['orderer1', 'orderer3', 'orderer4']);
   expect(stderr).not.toContain('site');
-  await cluster.waitForLeader();
 });
 
 test('status, doctor and service discovery report the sites', async () => {
@@ -57,8 +63,7 @@ test('status, doctor and service discovery report the sites', async () => {
 });
 
 test('/readyz?channel= succeeds only on members, and rejects an invalid name', async () => {
-  const isReady = async () => (await readyz('orderer1', 'channel=mychannel')).status === 200;
-  await until('orderer1 is ready', isReady);
+  expect(await readyz('orderer1', 'channel=mychannel')).toMatchObject({ status: 200 });
   expect(await readyz('orderer2', 'channel=mychannel')).toMatchObject({ status: 503 });
   expect(await readyz('orderer1', 'channel=mychannel&channel=other')).toMatchObject({
     status: 503,
@@ -71,6 +76,7 @@ test('/readyz?channel= succeeds only on members, and rejects an invalid name', a
 
 test('--replicas and doctor warn if one site has a majority', async () => {
   await cluster.stop('orderer4');
+  restartAfterTest('orderer4');
   const risk = 'risky stops if site a is lost, because that site has 2 of its 3 voters';
   expect(await create('risky')).toMatchObject({
     exitCode: 0,
@@ -86,8 +92,10 @@ test('/readyz?channel= fails on a learner that has lost its leader', async () =>
   writeFileSync(file, 'channel: watched\nmembers: [orderer1, { name: orderer2, role: learner }]\n');
   expect(await run('channel', 'create', '-f', file)).toMatchObject({ exitCode: 0 });
   const check = () => readyz('orderer2', 'channel=watched');
-  await until('the learner is ready', async () => (await check()).status === 200);
+  await cluster.settled({ channel: 'watched' });
+  expect(await check()).toMatchObject({ status: 200 });
   await cluster.kill('orderer1');
+  restartAfterTest('orderer1');
   await expect
     .poll(check, { timeout: 30_000 })
     .toMatchObject({ status: 503, body: { channels: [{ code: 'NO_LEADER' }] } });

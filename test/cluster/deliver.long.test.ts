@@ -15,7 +15,7 @@ beforeAll(async () => {
   cluster = await startCluster({ orderers: 3 });
   nats = await cluster.bare();
   for (let i = 1; i < 40; i++) await submit(`transaction ${i}`);
-  await cluster.waitForHeight(40);
+  await cluster.settled();
 });
 
 afterAll(() => cluster?.close());
@@ -100,17 +100,17 @@ describe('deliver', () => {
   test('follows new blocks, starting with the next one', async () => {
     const delivery = new Delivery({ start: 'next' });
     await nats.flush();
-    await until('the stream is open', () => delivery.beats.length > 0, 5_000);
+    await until('the stream is open', () => delivery.beats.length > 0);
     const before = (await submit('one')).json.block;
     await submit('two');
-    await until('two blocks came', () => delivery.blocks.length === 2, 5_000);
+    await until('two blocks came', () => delivery.blocks.length === 2);
     expect(delivery.numbers).toEqual([before, before + 1]);
   });
 
   test('pauses at 16 unacknowledged messages, and resumes when they are acknowledged', async () => {
     const delivery = new Delivery({ start: 'oldest', stop: 35 });
     delivery.acknowledges = false;
-    await until('16 messages came', () => delivery.messages.length === 16, 5_000);
+    await until('16 messages came', () => delivery.messages.length === 16);
     await new Promise((resolve) => setTimeout(resolve, 300));
     expect(delivery.messages).toHaveLength(16);
     delivery.acknowledges = true;
@@ -121,14 +121,14 @@ describe('deliver', () => {
 
   test('sends heartbeats while idle', async () => {
     const delivery = new Delivery({ start: 'next' });
-    await until('it beats', () => delivery.beats.length >= 2, 8_000);
+    await until('it beats', () => delivery.beats.length >= 2);
     expect(delivery.beats[0]!.data).toHaveLength(0);
   });
 
   test('ends a stream immediately when its reader disconnects', async () => {
     const connection = await cluster.bare();
     const delivery = new Delivery({ start: 'next' }, connection);
-    await until('the stream is open', () => delivery.beats.length > 0, 5_000);
+    await until('the stream is open', () => delivery.beats.length > 0);
     await connection.close();
     for (let i = 0; i < 3; i++) expect((await submit(`after ${i}`)).json.status).toBe(200);
   });

@@ -6,6 +6,7 @@ import { connect, createInbox, type NatsConnection } from 'nats';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { request, requestUntilServed } from '../support/plain-nats.ts';
+import { until } from '../support/until.ts';
 
 let cluster: TestCluster;
 let nats: NatsConnection;
@@ -18,7 +19,7 @@ beforeAll(async () => {
 
 // Leadership can move at any time, so each test looks up the current leader.
 beforeEach(async () => {
-  leader = await cluster.waitForLeader();
+  ({ leader } = await cluster.settled());
 });
 
 afterAll(() => cluster?.close());
@@ -37,14 +38,21 @@ describe('Unknown subjects', () => {
 });
 
 describe('Discovery', () => {
+  /** One for each orderer, one for each member of the channel, and one more on the leader. */
+  const SERVICES = 7;
+
   const discover = async (verb: string) => {
-    const replies = createInbox('_INBOX.client');
-    const subscription = nats.subscribe(replies);
-    nats.publish(`$SRV.${verb}.cairn`, '', { reply: replies });
-    setTimeout(() => subscription.unsubscribe(), 500);
     // biome-ignore lint/suspicious/noExplicitAny: what comes back is what is being tested.
     const found: any[] = [];
-    for await (const reply of subscription) found.push(reply.json());
+    const replies = createInbox('_INBOX.client');
+    const subscription = nats.subscribe(replies, {
+      callback: (_, reply) => found.push(reply.json()),
+    });
+    nats.publish(`$SRV.${verb}.cairn`, '', { reply: replies });
+    await until('all services have replied', () => found.length >= SERVICES);
+    // A surplus service would reply before its orderer answers a later request.
+    for (const name of cluster.names) await request(nats, `cairn.mychannel.info.${name}`);
+    subscription.unsubscribe();
     return found;
   };
 

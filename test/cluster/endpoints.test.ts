@@ -32,7 +32,7 @@ beforeAll(async () => {
 
 // Leadership can move at any time, so each test looks up the current leader.
 beforeEach(async () => {
-  leader = await cluster.waitForLeader();
+  ({ leader } = await cluster.settled());
   follower = cluster.names.find((name) => name !== leader)!;
 });
 
@@ -301,11 +301,15 @@ describe('The fetch endpoint', () => {
   });
 
   test('immediately returns 404 and the height for a block far beyond the height', async () => {
-    const startMs = performance.now();
-    const reply = await fetchBlock('999999', { 'Cairn-Wait-Ms': '10000' });
+    const next = (await submit('before')).json.block + 1;
+    const wait = { 'Cairn-Wait-Ms': '10000' };
+    const earlier = fetchBlock(String(next), wait);
+    const reply = await fetchBlock('999999', wait);
     expectRejection(reply, 404, 'BLOCK_NOT_FOUND');
     expect(reply.json.height ?? reply.json.error.height).toEqual(expect.any(Number));
-    expect(performance.now() - startMs).toBeLessThan(8_000);
+    // If the reply had taken the whole wait, the earlier request would have expired first.
+    await submit('the one waited for');
+    expect((await earlier).json.block.number).toBe(next);
   });
 
   test('waits up to Cairn-Wait-Ms for the next block', async () => {

@@ -93,17 +93,15 @@ function checkOrder(texts: readonly string[], patterns: readonly RegExp[]): void
 
 describe.sequential('Leader failover', () => {
   test('status reports the leader, and all orderers agree', async () => {
-    const leader = await cluster.waitForLeader();
+    const { leader } = await cluster.settled();
     const seen = await status();
     expect(seen).toMatchObject({ leader, voters: 5, up: 5, quorum: 3, problems: [] });
     expect(seen.orderers.every(({ up }) => up)).toBe(true);
     expect(seen.members.filter(({ state }) => state === 'leader').map(({ name }) => name)).toEqual([
       leader,
     ]);
-    await eventually(async () =>
-      expect([...(await gauge('cairn_raft_leader_id')).values()]).toEqual(
-        Array(5).fill(idOf(leader)),
-      ),
+    expect([...(await gauge('cairn_raft_leader_id')).values()]).toEqual(
+      Array(5).fill(idOf(leader)),
     );
     expect([...(await gauge('cairn_raft_cluster_size')).values()]).toEqual(Array(5).fill(5));
     expect(await leadersCounted()).toBe(1);
@@ -116,7 +114,7 @@ describe.sequential('Leader failover', () => {
   test.each(endings)(
     'after the leader gets %s, another orderer leads, and the old leader rejoins without an election',
     async (signal) => {
-      const leader = await cluster.waitForLeader();
+      const { leader } = await cluster.settled();
       const before = await status();
       const others = cluster.names.filter((name) => name !== leader);
       const logs = new Map(others.map((name) => [name, new LogSince(name)]));
@@ -126,7 +124,7 @@ describe.sequential('Leader failover', () => {
       else await cluster.kill(leader);
 
       // The metrics, status and log all show the new leader.
-      const next = await cluster.waitForLeader('mychannel', leader);
+      const { leader: next } = await cluster.settled();
       expect(await leadersCounted()).toBe(1);
       const led = await until('status names the new leader', async () => {
         const seen = await status();
@@ -154,10 +152,7 @@ describe.sequential('Leader failover', () => {
       const termBefore = (await gauge('cairn_raft_term')).get(next);
       const ownLog = new LogSince(leader);
       await cluster.start(leader);
-      await until(
-        'it follows',
-        async () => (await gauge('cairn_raft_leader_id')).get(leader) === idOf(next),
-      );
+      expect(await cluster.settled()).toMatchObject({ leader: next });
       const id = idOf(leader);
       await expectInOrder(ownLog, [
         new RegExp(`^${id} became follower at term \\d+$`),

@@ -7,7 +7,7 @@ import type { Client } from '@cairn/client';
 import type { CairnError } from '@cairn/transport';
 import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { makeCluster, type TestCluster } from '../support/cluster.ts';
+import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { request } from '../support/plain-nats.ts';
 
 interface Reply {
@@ -27,11 +27,7 @@ describe.sequential('after an unknown outcome', () => {
   let bare: NatsConnection;
 
   beforeAll(async () => {
-    cluster = await makeCluster({ orderers: 3 });
-    await cluster.startNats();
-    await Promise.all(cluster.names.map((name) => cluster.start(name)));
-    await cluster.found();
-    await cluster.waitForLeader();
+    cluster = await startCluster({ orderers: 3 });
     client = await cluster.sdk();
     bare = await cluster.bare();
   });
@@ -80,7 +76,7 @@ describe.sequential('after an unknown outcome', () => {
   ])(
     'a rejected transaction never appears in a block: %s',
     async (name, isReplaced) => {
-      const leader = await cluster.waitForLeader();
+      const { leader } = await cluster.settled();
       const followers = cluster.names.filter((each) => each !== leader);
       const told = new Map<string, Told>();
       for (const each of followers) cluster.pause(each);

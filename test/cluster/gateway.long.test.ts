@@ -1,5 +1,5 @@
 /** Tests `cairn gateway`, the standalone REST API. Its NATS user may only submit and read. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeKey, encodeSeed } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
@@ -11,25 +11,31 @@ import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts
 import { until } from '../support/until.ts';
 
 let cluster: TestCluster;
-let gateway: GuardedProcess;
 let url: string;
-const logFile = () => join(cluster.directory, 'logs', 'gateway.log');
+let gateway: GuardedProcess;
 
-beforeAll(async () => {
-  cluster = await startCluster({ orderers: 3, users: ['web'] });
-  gateway = await startGuarded({
+async function startGateway(logName: string) {
+  const logFile = join(cluster.directory, 'logs', logName);
+  const gateway = await startGuarded({
     command: process.execPath,
     parameters: [
       ...[cairnProgram, 'gateway', '--dir', cluster.directory, '--user', 'web', '--port', '0'],
       ...['--hosts', 'ledger.example'],
     ],
-    outputFile: logFile(),
+    outputFile: logFile,
   });
   const port = await until('the gateway serves', async () => {
-    if (!gateway.isRunning()) throw new Error(readFileSync(logFile(), 'utf8'));
-    return /"port":(\d+)/.exec(readCompleteText(logFile()))?.[1] ?? null;
+    if (!gateway.isRunning()) throw new Error(gateway.output());
+    return /"port":(\d+)/.exec(readCompleteText(logFile))?.[1] ?? null;
   });
-  url = `http://127.0.0.1:${port}/v1`;
+  return { gateway, port };
+}
+
+beforeAll(async () => {
+  cluster = await startCluster({ orderers: 3, users: ['web'] });
+  const started = await startGateway('gateway.log');
+  gateway = started.gateway;
+  url = `http://127.0.0.1:${started.port}/v1`;
 });
 
 afterAll(() => cluster?.close());
@@ -41,7 +47,7 @@ const json = async (path: string, init: RequestInit = {}) => {
 };
 
 test('a gateway prints an address that can be opened', () => {
-  expect(readFileSync(logFile(), 'utf8')).toContain(`console on ${new URL(url).origin}`);
+  expect(gateway.output()).toContain(`console on ${new URL(url).origin}`);
 });
 
 const submit = (id: string) =>
@@ -101,12 +107,13 @@ describe('cairn gateway', () => {
   });
 
   test('retries a submission under the same id across a leader failure', async () => {
-    const leader = await cluster.waitForLeader();
+    const { leader } = await cluster.settled();
     const killed = cluster.kill(leader);
     const replies = await Promise.all(['a', 'b', 'c'].map((name) => submit(`failover-${name}`)));
     await killed;
     expect(replies.map(({ status }) => status)).toEqual([200, 200, 200]);
     await cluster.start(leader);
+    await cluster.settled();
   });
 
   test('reports a port that is in use', async () => {
@@ -119,8 +126,9 @@ describe('cairn gateway', () => {
   });
 
   test('stops gracefully on SIGTERM', async () => {
-    gateway.signal('SIGTERM');
-    expect(await gateway.ended).toBe(0);
-    expect(readFileSync(logFile(), 'utf8')).toContain('Stopped');
+    const { gateway: stopping } = await startGateway('stopping.log');
+    stopping.signal('SIGTERM');
+    expect(await stopping.ended).toBe(0);
+    expect(stopping.output()).toContain('Stopped');
   });
 });

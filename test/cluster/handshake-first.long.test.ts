@@ -38,7 +38,7 @@ test('one environment variable lets the orderer, the CLI and doctor connect to a
   expect(await cairn('channel', 'create', '-f', cluster.definitions)).toMatchObject({
     exitCode: 0,
   });
-  await cluster.waitForLeader();
+  await cluster.settled();
   expect(await cairn('submit', '-c', 'mychannel', 'hello', '--user', 'client')).toMatchObject({
     stderr: '',
   });

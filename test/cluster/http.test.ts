@@ -30,7 +30,7 @@ beforeAll(async () => {
 
 // Leadership can move at any time, so each test looks up the current leader.
 beforeEach(async () => {
-  leader = await cluster.waitForLeader();
+  ({ leader } = await cluster.settled());
   follower = cluster.names.find((name) => name !== leader)!;
 });
 

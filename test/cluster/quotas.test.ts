@@ -20,7 +20,6 @@ beforeAll(async () => {
   await cluster.startNats();
   await cluster.start('orderer1', { CAIRN_LIMITS_DELIVER_STREAMS_MAX: `${STREAMS}` });
   await cluster.found();
-  await cluster.waitForLeader();
   [flood, honest] = await Promise.all([cluster.bare('flood'), cluster.bare('honest')]);
 });
 

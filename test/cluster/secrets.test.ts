@@ -14,7 +14,6 @@ beforeAll(async () => {
   server = cluster.natsUrl.replace('://', `://alice:${secret}@`);
   await cluster.start('orderer1', { CAIRN_NATS_SERVERS: server });
   await cluster.found();
-  await cluster.waitForLeader();
 });
 afterAll(() => cluster?.close());
 

@@ -1,6 +1,6 @@
 /** Checks that `doctor`, `status` and the metrics show network faults between three sites. */
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { cairn } from '../support/command.ts';
+import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
+import { cairnHere } from '../support/command.ts';
 import { type Sites, startSites } from '../support/sites.ts';
 import { until } from '../support/until.ts';
 
@@ -11,6 +11,12 @@ beforeAll(async () => {
   sites = await startSites();
 }, 120_000);
 
+afterEach(async () => {
+  sites.heal();
+  for (const site of sites.cluster.names) sites.server(site).signal('SIGCONT');
+  await sites.waitForMesh();
+});
+
 afterAll(() => sites?.close());
 
 /** Runs a command that is given the NATS servers of these sites. */
@@ -18,7 +24,7 @@ async function run(command: string, through: readonly string[]): Promise<string>
   const { directory } = sites.cluster;
   const servers = through.map((site) => sites.url(site)).join(',');
   const login = ['--server', servers, '--user', 'client', '--timeout-ms', '2000'];
-  return (await cairn([command, '--dir', directory, ...login])).stdout.replace(/ +/g, ' ');
+  return (await cairnHere([command, '--dir', directory, ...login])).stdout.replace(/ +/g, ' ');
 }
 
 /** Repeats a command until its output contains all texts, and returns that output. */
@@ -28,7 +34,7 @@ async function untilPrinted(command: string, through: readonly string[], ...text
     output = await run(command, through);
     for (const text of texts) expect(output).toContain(text);
   };
-  await vi.waitFor(check, TIMEOUT_MS);
+  await vi.waitFor(check, { timeout: TIMEOUT_MS, interval: 250 });
   return output;
 }
 
@@ -63,7 +69,7 @@ test('doctor accepts a full mesh, and warns about servers before 2.9.16', async 
 });
 
 test('a cut between two followers shows through every server', { timeout: 300_000 }, async () => {
-  const leader = await sites.cluster.waitForLeader();
+  const { leader } = await sites.cluster.settled();
   const [one, other] = sites.others(leader) as [string, string];
   sites.cut(one, other);
   await untilMetric(one, silenceOf(other), (seconds) => seconds > 6);
@@ -83,7 +89,6 @@ test('a cut between two followers shows through every server', { timeout: 300_00
 });
 
 test('a frozen server shows after its orderer has moved', { timeout: 300_000 }, async () => {
-  await sites.waitForMesh();
   sites.server('orderer3').signal('SIGSTOP');
   // The number of reachable servers need not drop, because old servers keep the route open.
   await untilMetric('orderer3', ON_FALLBACK, (value) => value === 1);

@@ -247,7 +247,7 @@ test('orderers return after a rolling restart of NATS, without an election', {
 }, async () => {
   const { clients, consumers } = await populate();
   const terms = () => cluster.metricOfAll(TERM);
-  await until('the terms are equal', async () => new Set((await terms()).values()).size === 1);
+  await cluster.settled();
   const before = await terms();
   for (const site of cluster.names) {
     sites.server(site).signal('SIGUSR2');

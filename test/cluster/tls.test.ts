@@ -40,7 +40,7 @@ beforeAll(async () => {
   await cluster.waitForNats();
   const words = ['channel', 'create', '-f', cluster.definitions, '--dir', cluster.directory];
   expect(await cairnHere(words, { environment })).toMatchObject({ exitCode: 0 });
-  await cluster.waitForLeader();
+  await cluster.settled();
 });
 
 afterAll(() => cluster?.close());
