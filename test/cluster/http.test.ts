@@ -265,12 +265,7 @@ describe('Reading over HTTP', () => {
 
   test('a transaction, a channel, the channel list and the cluster can be read', async () => {
     const { block, index } = (await post('where', { 'Idempotency-Key': 'a/b?c' })).json;
-    // A follower may learn of the commit a moment after the client.
-    const one = await until('it is committed everywhere', async () => {
-      const path = `/v1/channels/mychannel/transactions/${encodeURIComponent('a/b?c')}`;
-      const reply = await http(path);
-      return reply.json.state === 'committed' && reply;
-    });
+    const one = await http(`/v1/channels/mychannel/transactions/${encodeURIComponent('a/b?c')}`);
     expect(one.json).toMatchObject({ state: 'committed', id: 'a/b?c', block, index, channelId });
     const info = await http('/v1/channels/mychannel');
     expect(info.json).toMatchObject({ channel: 'mychannel', channelId, leader });

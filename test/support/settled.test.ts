@@ -29,8 +29,11 @@ async function settle(scripts: readonly Script[], options: SettleOptions = {}) {
     const script = scripts[at] as Exclude<Script, 'stopped'>;
     const samples = script[Math.min(scrapes[at]!++, script.length - 1)];
     const lines = Object.entries(samples ?? {}).map(
-      ([metric, value]) => `cairn_${metric}{channel="payments"} ${value}\n`,
+      ([metric, value]) => `cairn_${metric}{channel="mychannel"} ${value}\n`,
     );
+    // The result must not describe this channel, although it is listed first.
+    for (const [metric, value] of Object.entries(at === 1 ? leader : follower))
+      lines.push(`cairn_${metric}{channel="audit"} ${value}\n`);
     response.writeHead(samples ? 200 : 503, { connection: 'close' }).end(lines.join(''));
   });
   const port = await listenDuringTest(server);
@@ -40,7 +43,10 @@ async function settle(scripts: readonly Script[], options: SettleOptions = {}) {
     operations: `http://127.0.0.1:${script === 'stopped' ? closedPort : port}/${at}`,
   }));
   const dir = temporaryFolder();
-  writeFileSync(join(dir, 'cluster.json'), JSON.stringify({ orderers, channels: ['payments'] }));
+  writeFileSync(
+    join(dir, 'cluster.json'),
+    JSON.stringify({ orderers, channels: ['audit', 'mychannel'] }),
+  );
   return { ...(await settled(dir, options)), scrapes };
 }
 

@@ -16,7 +16,7 @@ export interface SettleOptions {
   readonly except?: readonly string[];
 }
 
-/** Describes `SettleOptions.channel`, or else the cluster's first channel. */
+/** Describes `SettleOptions.channel`, or else `mychannel`, or else the cluster's first channel. */
 export interface SettledChannel {
   readonly leader: string;
   readonly height: number;
@@ -98,7 +98,7 @@ export async function waitUntilSettled(
       obstacle = `the running members of ${each} report ${JSON.stringify(members)}`;
       return null;
     });
-    return results.includes(null) ? null : results[0]!;
+    return results.includes(null) ? null : results[Math.max(0, channels.indexOf('mychannel'))]!;
   };
 
   try {
