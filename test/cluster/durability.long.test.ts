@@ -3,7 +3,7 @@
  * rejected.
  */
 import {
-  existsSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -14,9 +14,8 @@ import {
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ChannelClient } from '@cairn/client';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startCluster, type TestCluster } from '../support/cluster.ts';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { makeCluster, startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairn } from '../support/command.ts';
 import { copyData } from '../support/copy-data.ts';
 import {
@@ -28,26 +27,19 @@ import {
 } from '../support/trace.ts';
 import { until } from '../support/until.ts';
 
-let cluster: TestCluster;
-let channel: ChannelClient;
-
-beforeAll(async () => {
-  cluster = await startCluster({ orderers: 3 });
-  channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
+async function startChannel() {
+  const cluster = await startCluster({ orderers: 3 });
+  onTestFinished(() => cluster.close());
+  const channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
   for (let i = 0; i < 10; i++) await channel.submit(`transaction ${i}`);
-});
-
-afterAll(() => cluster?.close());
-
-async function someFollower(): Promise<string> {
-  const leader = await cluster.waitForLeader();
-  return cluster.names.find((name) => name !== leader)!;
+  const { leader } = await cluster.settled();
+  const [follower, other] = cluster.names.filter((name) => name !== leader) as [string, string];
+  return { cluster, channel, leader, follower, other };
 }
 
 describe.skipIf(!hasStrace)('Durability', () => {
   test('a follower acknowledges a block only after it is synced', async () => {
-    const leader = await cluster.waitForLeader();
-    const follower = await someFollower();
+    const { cluster, channel, leader, follower } = await startChannel();
     const { pid } = cluster.process(follower);
     const synchronous = synchronousDescriptors(pid);
     expect(synchronous.length).toBeGreaterThan(0);
@@ -102,28 +94,21 @@ function roundsOf(
 }
 
 describe('An orderer that cannot start reports why', () => {
-  let follower: string;
-  let kept: string;
+  const NAME = 'orderer1';
+  let cluster: TestCluster;
   let data: string;
-  let leader: string;
 
-  beforeAll(async () => {
-    leader = await cluster.waitForLeader();
-    follower = await someFollower();
-    data = cluster.place(follower).data;
-    kept = `${data}.kept`;
+  beforeEach(async () => {
+    cluster = await makeCluster({ orderers: 2 });
+    await cluster.startNats();
+    data = cluster.place(NAME).data;
   });
 
-  async function startUntilReady(): Promise<void> {
-    await cluster.start(follower);
-    await until(`${follower} is ready`, async () => {
-      return (await cluster.readiness(follower))?.ready === true;
-    });
-  }
+  afterEach(() => cluster?.close());
 
   /** Runs the orderer, and returns its exit code and any output other than log lines. */
   async function attempt(environment: NodeJS.ProcessEnv = {}) {
-    const parameters = ['orderer', '--config', cluster.place(follower).config];
+    const parameters = ['orderer', '--config', cluster.place(NAME).config];
     const { exitCode, stdout, stderr } = await cairn(parameters, { environment });
     const plain = stdout.split('\n').filter((line) => line !== '' && !line.startsWith('{'));
     expect(plain).toEqual([]);
@@ -133,16 +118,18 @@ describe('An orderer that cannot start reports why', () => {
   }
 
   test('a second orderer on the same directory exits with code 4', async () => {
+    await cluster.start(NAME);
+    const isOpen = async () => (await cluster.metrics(NAME))?.has('cairn_transport_connected');
+    await until('the first orderer has opened its data', isOpen, 60_000);
     const { exitCode, sentence } = await attempt();
     expect(exitCode).toBe(4);
     expect(sentence).toContain(data);
-    expect(sentence).toContain(`${cluster.process(follower).pid}`);
-    expect(cluster.isRunning(follower)).toBe(true);
+    expect(sentence).toContain(`${cluster.process(NAME).pid}`);
+    expect(cluster.isRunning(NAME)).toBe(true);
   });
 
   test('a port in use causes exit code 4, and is reported', async () => {
-    expect(await cluster.stop(follower)).toBe(0);
-    const port = Number(new URL(cluster.place(follower).http).port);
+    const port = Number(new URL(cluster.place(NAME).http).port);
     const squatter = createServer().listen(port, '127.0.0.1');
     const { exitCode, sentence } = await attempt();
     squatter.close();
@@ -157,7 +144,7 @@ describe('An orderer that cannot start reports why', () => {
   });
 
   test('an unknown or invalid setting causes exit code 2, and is reported', async () => {
-    const { config } = cluster.place(follower);
+    const { config } = cluster.place(NAME);
     const text = readFileSync(config, 'utf8');
     writeFileSync(config, `${text}htpp: 3\n`);
     expect(await attempt()).toMatchObject({
@@ -169,24 +156,12 @@ describe('An orderer that cannot start reports why', () => {
       exitCode: 2,
       sentence: expect.stringContaining('port'),
     });
-    writeFileSync(config, text);
   });
-
-  test('a truncated data file is set aside, and the blocks are fetched from the others', async () => {
-    copyData(data, kept);
-    const file = join(data, 'data.mdb');
-    truncateSync(file, 20_000);
-    const before = readFileSync(file);
-    // The orderer listens before it checks the data file, and stopping it would cancel the check.
-    await startUntilReady();
-    await cluster.stop(follower);
-    const aside = readdirSync(data).find((name) => name.startsWith('damaged-'))!;
-    expect(readFileSync(join(data, aside)).equals(before)).toBe(true);
-  }, 60_000);
 
   test('a foreign data file causes exit code 5, and is not modified', async () => {
     const file = join(data, 'data.mdb');
     const foreign = Buffer.from('not a data file of ours '.repeat(10_000));
+    mkdirSync(data, { recursive: true });
     writeFileSync(file, foreign);
     const { exitCode, sentence } = await attempt();
     expect(exitCode).toBe(5);
@@ -195,34 +170,49 @@ describe('An orderer that cannot start reports why', () => {
   });
 
   test("another orderer's directory causes exit code 2, and both orderers are named", async () => {
-    const other = cluster.names.find((name) => name !== follower && name !== leader)!;
-    await cluster.stop(other);
+    await Promise.all(cluster.names.map((name) => cluster.start(name)));
+    await cluster.found();
+    await Promise.all(cluster.names.map((name) => cluster.kill(name)));
     rmSync(data, { recursive: true });
-    copyData(cluster.place(other).data, data);
-    await cluster.start(other);
+    copyData(cluster.place('orderer2').data, data);
     const { exitCode, sentence } = await attempt();
     expect(exitCode).toBe(2);
-    expect(sentence).toMatch(new RegExp(`directory belongs to ${other}.*${follower}`));
-  }, 60_000);
-
-  test('an orderer with an empty directory catches up and votes again', async () => {
-    rmSync(data, { recursive: true });
-    await startUntilReady();
-    // With the other follower stopped, a commit needs this follower's acknowledgement.
-    const other = cluster.names.find((name) => name !== follower && name !== leader)!;
-    await cluster.stop(other);
-    await channel.submit('acknowledged by the follower');
-    await cluster.start(other);
-    await cluster.kill(follower);
-  }, 60_000);
-
-  test('an orderer with its original directory starts and catches up', async () => {
-    rmSync(data, { recursive: true, force: true });
-    renameSync(kept, data);
-    await cluster.start(follower);
-    const { block } = await channel.submit('complete again');
-    await cluster.waitForHeight(block + 1);
-    expect(readdirSync(data).length).toBeGreaterThan(0);
-    expect(existsSync(kept)).toBe(false);
+    expect(sentence).toMatch(/directory belongs to orderer2.*orderer1/);
   });
 });
+
+test('a follower rejoins with a truncated file, with an empty directory, and with its original one', async () => {
+  const { cluster, channel, follower, other } = await startChannel();
+  const { data } = cluster.place(follower);
+  const kept = `${data}.kept`;
+  // A settled follower may still be a learner, but a ready one has its vote.
+  const startUntilReady = async (): Promise<void> => {
+    await cluster.start(follower);
+    const isReady = async () => (await cluster.readiness(follower))?.ready;
+    await until(`${follower} is ready`, isReady);
+  };
+
+  expect(await cluster.stop(follower)).toBe(0);
+  copyData(data, kept);
+  const file = join(data, 'data.mdb');
+  truncateSync(file, 20_000);
+  const truncated = readFileSync(file);
+  await startUntilReady();
+  await cluster.stop(follower);
+  const aside = readdirSync(data).find((name) => name.startsWith('damaged-'))!;
+  expect(readFileSync(join(data, aside)).equals(truncated)).toBe(true);
+
+  rmSync(data, { recursive: true });
+  await startUntilReady();
+  // With the other follower stopped, a commit needs this follower's acknowledgement.
+  await cluster.stop(other);
+  await channel.submit('acknowledged by the follower');
+  await cluster.start(other);
+  await cluster.kill(follower);
+
+  rmSync(data, { recursive: true });
+  renameSync(kept, data);
+  await cluster.start(follower);
+  const { block } = await channel.submit('complete again');
+  await cluster.waitForHeight(block + 1);
+}, 180_000);
