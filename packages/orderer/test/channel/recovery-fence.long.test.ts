@@ -360,7 +360,7 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
 
   test.each([A, B])('%s delays a read by a few round trips after five seconds alone', (name) => {
     const cluster = startCluster({ seed });
-    const others = [A, B, SURVIVOR].filter((other) => other !== name);
+    const others: string[] = [A, B, SURVIVOR].filter((other) => other !== name);
     cluster.isCut = (from, to) => others.includes(from) || others.includes(to);
     cluster.world.runFor(5_000);
     const startMs = cluster.world.nowMs;
