@@ -13,6 +13,7 @@ import { keysBench } from './keys/keys.ts';
 import { mixedBench } from './mixed/mixed.ts';
 import { monitoringBench } from './monitoring/monitoring.ts';
 import { describeFlags, UsageError } from './options.ts';
+import { outagesBench } from './outages/outages.ts';
 import { overloadBench } from './overload.ts';
 import { peersBench } from './peers.ts';
 import { postgresBench } from './postgres.ts';
@@ -28,6 +29,7 @@ const benches: readonly Bench[] = [
   readsBench,
   consumersBench,
   overloadBench,
+  outagesBench,
   peersBench,
   roundTripsBench,
   restartBench,
