@@ -39,7 +39,7 @@ async function startServer(allowed: string) {
   return { member, sender, errors, allow, countLogged };
 }
 
-const ping = (bus: Bus) => new Promise<void>((done) => bus.ping(done));
+const ping = (bus: Bus) => new Promise<void>((done) => bus.ping!(done));
 
 const request = (bus: Bus, subject: string) =>
   new Promise<RequestOutcome>((done) => bus.request(subject, EMPTY, { timeoutMs: 500 }, done));
