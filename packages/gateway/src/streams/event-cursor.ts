@@ -213,7 +213,7 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
       this.#closeReader();
       return '';
     }
-    if (!this.#log.isJoinable && !(await this.#replaceLog())) {
+    if (this.#mustReplaceLogAt(block) && !(await this.#replaceLog())) {
       // The next reader waits out the outage, and lets the readers of other channels go first.
       this.#closeReader();
       return '';
@@ -280,9 +280,15 @@ export class EventCursor<Block extends LoggedBlock> implements AsyncIterableIter
   }
 
   /**
-   * A stream that has not reached the log must not receive blocks that a recovery discarded. Returns
-   * false if an outage prevents the replacement.
+   * A stream that has not reached the log must not receive blocks that a recovery discarded. An
+   * outage would interrupt a new log too, so an interrupted log is replaced only when it is reached.
    */
+  #mustReplaceLogAt(position: Position): boolean {
+    const log = this.#log;
+    return !log.isJoinable && (log.failure !== null || log.indexAfter(position) !== 'missing');
+  }
+
+  /** Returns false if an outage prevents the replacement. */
   async #replaceLog(): Promise<boolean> {
     const { signal } = this.#stream;
     const info = await this.#channel.info({ signal }).catch((error: unknown) => {

@@ -188,18 +188,19 @@ test.each([
   expect(await first).toEqual([next]);
 });
 
-test('a replay waits through an outage that begins while it has blocks to send', async () => {
+test('a replay continues during an outage, and waits before it reaches the interrupted log', async () => {
   const { state, grow, open } = scriptedChannel(5);
   const { events, nextIds } = open(1);
   expect(await nextIds()).toEqual(['2']);
   state.infoError = cairnError('NO_ANSWER');
   state.open[0]!.onConnectionChange!(false, state.infoError);
+  expect(await nextIds()).toEqual(['3']);
   const next = nextIds();
   await turn();
   expect(events.explainSilence()).toMatch(/^event: waiting\n/);
   state.infoError = null;
-  await grow(0);
-  expect([await next, await nextIds()]).toEqual([['3'], ['4']]);
+  await grow(1);
+  expect([await next, await nextIds()]).toEqual([['4'], ['5']]);
 });
 
 test('streams that opened during an outage share one log afterward', async () => {
