@@ -106,12 +106,15 @@ async function runVitest(selection, parameters) {
     ...parameters,
   ];
   const programs = join(directory, 'bin');
+  const { makeGuardedDirectory } = await import('@cairn/test/support/guarded-directory');
+  const builds = makeGuardedDirectory('cairn-builds-');
   const env = selection === 'quick' ? baseEnvironment(programs) : process.env;
   const child = spawn(process.execPath, command, {
     cwd: checkout,
     env: {
       ...env,
       CAIRN_TESTS: selection,
+      TEST_BUILDS: builds.path,
       TEST_LOGS_ROOT: logs,
     },
     // The IPC channel lets vitest detect that this process has exited for any reason
@@ -121,6 +124,7 @@ async function runVitest(selection, parameters) {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'])
     process.on(signal, () => child.kill(signal));
   const exitCode = await new Promise((resolve) => child.on('exit', (code) => resolve(code ?? 1)));
+  await builds.remove();
   const files = readResults(report);
   if (files === null) finish(0, 1, exitCode === 0 ? 1 : exitCode);
   for (const file of files.filter(hasFailed)) {

@@ -5,6 +5,7 @@
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Deployment, expectCleanDoctor, PACKAGE, STEP_TIMEOUT_MS } from './support/deployment.ts';
 import { whyNoMachines } from './support/machines.ts';
+import { once } from './support/once.ts';
 import { expectReceiptsToHold, type Receipt, writeDuring } from './support/writer.ts';
 
 vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });
@@ -55,13 +56,15 @@ describe.skipIf(obstacle !== null)(`killed commands${obstacle ? ` (${obstacle})`
     receipts.push(...(await writeDuring(deployment, { label, channels: ['mychannel'] }, work)));
   }
 
-  test('an installation', async () => {
+  const install = once(async () => {
     await deployment.administer(`cairn init --machines ${hosts.join(',')}`);
     await killRepeatedly(`cairn deploy --package ${PACKAGE} --offline-dir /mnt/offline`, 16);
     await deployment.untilAtFullStrength(3);
   });
+  test('an installation', install);
 
   test('an upgrade', async () => {
+    await install();
     await deployment.administer(`mkdir next; tar -C next -xzf ${PACKAGE}; touch next/package/NEXT
       tar -C next -czf next.tgz package`);
     await during('upgrade', () => killRepeatedly('cairn deploy --package next.tgz', 8));
@@ -72,6 +75,7 @@ describe.skipIf(obstacle !== null)(`killed commands${obstacle ? ` (${obstacle})`
   });
 
   test('a key rotation', async () => {
+    await install();
     const seed = await deployment.seedOn('ledger2');
     await during('rotation', () => killRepeatedly('cairn orderer rotate-key orderer2', 2));
     await deployment.run('ledger2', `! grep -r ${seed} /etc/cairn`);
@@ -79,6 +83,7 @@ describe.skipIf(obstacle !== null)(`killed commands${obstacle ? ` (${obstacle})`
   });
 
   test('a replacement', async () => {
+    await install();
     await during('replacement', async () => {
       await deployment.machines.replace('ledger3');
       await killRepeatedly('cairn orderer replace orderer3', 12);
@@ -86,13 +91,16 @@ describe.skipIf(obstacle !== null)(`killed commands${obstacle ? ` (${obstacle})`
     await deployment.untilAtFullStrength(3);
   });
 
-  test('an addition', async () => {
+  const addOrderer = once(async () => {
+    await install();
     const add = 'cairn orderer add orderer4 --machine ledger4 --all';
     await during('addition', () => killRepeatedly(add, 14));
     await deployment.untilAtFullStrength(4);
   });
+  test('an addition', addOrderer);
 
   test('a rebuild after the loss of all machines', async () => {
+    await addOrderer();
     await expectReceiptsToHold(deployment, receipts);
     await deployment.administer('cairn orderer backup orderer2 --download backups');
     await Promise.all([...hosts, 'ledger4'].map(deployment.machines.replace));
@@ -104,6 +112,7 @@ describe.skipIf(obstacle !== null)(`killed commands${obstacle ? ` (${obstacle})`
   });
 
   test('with another voter down, a replacement and an addition keep the quorum or refuse', async () => {
+    await addOrderer();
     await deployment.machines.stop('ledger2');
     await during('degraded', async () => {
       // Four voters cannot lose two, so the next machine is lost while it is in no channel.

@@ -3,7 +3,6 @@
  * tokens, a learner, a rotated key, a pruned channel, and a channel that only an application knows.
  */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { hasProgram } from '../support/programs.ts';
 import {
   administrator,
   Deployment,
@@ -12,6 +11,7 @@ import {
 } from './support/deployment.ts';
 import { whyNoMachines } from './support/machines.ts';
 import { commandsIn } from './support/manual.ts';
+import { once } from './support/once.ts';
 import { expectReceiptsToHold, type Receipt, writeDuring } from './support/writer.ts';
 
 vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });
@@ -34,7 +34,7 @@ describe.skipIf(obstacle !== null)(`lost machines${obstacle ? ` (${obstacle})` :
   const seeds = () => Promise.all(hosts.map((host) => deployment.seedOn(host)));
   const startPrometheus = async () => {
     const start = commandsIn('deploy.md#start-prometheus')[0]!.trim();
-    if (hasProgram('Prometheus')) await administer(`${start} >prometheus.log 2>&1 &`);
+    await administer(`${start} >prometheus.log 2>&1 &`);
   };
 
   async function expectFullStrength(names = orderers): Promise<void> {
@@ -45,7 +45,6 @@ describe.skipIf(obstacle !== null)(`lost machines${obstacle ? ` (${obstacle})` :
       await deployment.expectSecured(host);
       await deployment.run(host, '! journalctl -u nats-server | grep -m 3 "IP SANs"');
     }
-    if (!hasProgram('Prometheus')) return;
     await deployment.untilScraped(names);
     const alerts = 'max_over_time(ALERTS{alertname="CairnForgedMessages"}[1h])';
     expect(await deployment.query(alerts)).toEqual([]);
@@ -156,7 +155,7 @@ systemctl start cairn@${name}`,
     await expectFullStrength();
   });
 
-  test('a machine with a NATS server is replaced under another host name', async () => {
+  const moveOrderer2 = once(async () => {
     await during('move', async () => {
       await deployment.machines.stop('ledger2');
       await administer('cairn orderer replace orderer2 --machine ubuntu@ledger7');
@@ -166,8 +165,10 @@ systemctl start cairn@${name}`,
     await deployment.run('ledger1', '! grep ledger2 /etc/cairn/cairn.env');
     await expectReceiptsToHold(deployment, receipts);
   });
+  test('a machine with a NATS server is replaced under another host name', moveOrderer2);
 
   test('a deployment fails while the NATS server of the replaced machine is back', async () => {
+    await moveOrderer2();
     await deployment.machines.start('ledger2');
     await deployment.run(
       'ledger1',
@@ -178,7 +179,7 @@ systemctl start cairn@${name}`,
     expect([exitCode, output]).toEqual([4, expect.stringContaining('ledger2 runs a NATS server')]);
   });
 
-  test('all machines are rebuilt from a backup that predates a key rotation', async () => {
+  const rebuild = once(async () => {
     await prune();
     const [backUp] = commandsIn('backup.md#back-up-a-remote-orderer');
     const [backUpArchive] = commandsIn('backup.md#back-up-an-archive');
@@ -219,13 +220,16 @@ systemctl start cairn@${name}`,
       verifyProof(proof, { genesis: readFileSync('/mnt/mychannel.genesis'), state });
       return null;`);
   });
+  test('all machines are rebuilt from a backup that predates a key rotation', rebuild);
 
   test('the rebuilt cluster creates channels with its new keys', async () => {
+    await rebuild();
     await administer("echo 'channel: later' > cluster/channels/later.yaml; cairn deploy");
     await deployment.untilAtFullStrength(3, 3, 3);
   });
 
   test('a machine that runs only NATS is replaced', async () => {
+    await moveOrderer2();
     await lose('ledger4');
     await administer(`cairn orderer add orderer5 --machine ledger4
       cairn member replace orderer3 orderer5 --all; cairn orderer remove orderer3; cairn deploy`);

@@ -1,25 +1,28 @@
 /** Installs and maintains a cluster with the manual's commands, on machines with systemd and sshd. */
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
-import { hasProgram } from '../support/programs.ts';
 import { until } from '../support/until.ts';
 import { Deployment, expectCleanDoctor, PACKAGE, STEP_TIMEOUT_MS } from './support/deployment.ts';
 import { whyNoMachines } from './support/machines.ts';
 import { commandsIn } from './support/manual.ts';
+import { once } from './support/once.ts';
 import { expectReceiptsToHold, type Receipt, writeDuring } from './support/writer.ts';
 
 vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });
 
 const obstacle = whyNoMachines();
-const hasPrometheus = hasProgram('Prometheus');
 const hosts = ['ledger1', 'ledger2', 'ledger3'];
 const channels = ['mychannel'];
+const [init, deploy] = commandsIn('deploy.md#install-the-cluster')[0]!.split('\n');
 
 describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obstacle})`}`, () => {
   let deployment: Deployment;
   const receipts: Receipt[] = [];
   beforeAll(async () => {
     deployment = await Deployment.boot([...hosts, 'ledger4']);
+    // ledger2 is reached with sudo, and ledger3 through a jump host.
+    await administer(`${init!.replace('ledger2', 'ubuntu@ledger2')}
+      printf 'Host ledger3\\n  ProxyJump ledger4\\n' >>.ssh/config`);
   });
   afterAll(() => deployment?.close());
 
@@ -32,12 +35,8 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
       exitCode,
       output: expect.stringMatching(message),
     });
-  const [init, deploy] = commandsIn('deploy.md#install-the-cluster')[0]!.split('\n');
 
   test('missing prerequisites are named, and no machine is changed', async () => {
-    // ledger2 is reached with sudo, and ledger3 through a jump host.
-    await administer(`${init!.replace('ledger2', 'ubuntu@ledger2')}
-      printf 'Host ledger3\\n  ProxyJump ledger4\\n' >>.ssh/config`);
     const hide =
       'for each in $(which -a nats-server | xargs realpath -s); do mv $each $each.off || :; done';
     await deployment.run('ledger2', hide);
@@ -49,21 +48,25 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     await deployment.run('ledger1', '[ ! -e /etc/cairn ]');
   });
 
-  test('two commands install a cluster, and a second deployment changes nothing', async () => {
+  const install = once(async () => {
     expectCleanDoctor(await administer(deploy));
     expect(await administer('cairn status')).toContain('3 of 3 voters up');
     const before = await deployment.processIds(hosts);
     expect(await administer(deploy)).toContain('Nothing needed to change');
     expect(await deployment.processIds(hosts)).toEqual(before);
   });
+  test('two commands install a cluster, and a second deployment changes nothing', install);
 
-  test.skipIf(!hasPrometheus)('Prometheus finds every orderer by name', async () => {
+  const startPrometheus = once(async () => {
+    await install();
     const start = commandsIn('deploy.md#start-prometheus')[0]!.trim();
     await administer(`${start} >prometheus.log 2>&1 &`);
     await deployment.untilScraped(['orderer1', 'orderer2', 'orderer3']);
   });
+  test('Prometheus finds every orderer by name', startPrometheus);
 
   test('only the offline seed has left its machine, and no secret is in a log', async () => {
+    await install();
     const seeds = await Promise.all(hosts.map((host) => deployment.seedOn(host)));
     expect((await administer('cat /mnt/offline/*')).trim()).toBe(seeds[0]);
     const tlsKeys = await Promise.all(
@@ -79,6 +82,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('every port is closed to a caller without credentials', async () => {
+    await install();
     const listening = await deployment.run('ledger1', 'ss --listening --tcp --numeric --no-header');
     const open = listening.split('\n').flatMap((line) => line.split(/\s+/).slice(3, 4));
     expect(open.filter((address) => !address.endsWith(':22')).sort()).toEqual([
@@ -97,7 +101,8 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     );
   });
 
-  test('a new user needs no restart', async () => {
+  const addBilling = once(async () => {
+    await install();
     const processes = () =>
       Promise.all(['cairn@*', 'nats-server'].map((unit) => deployment.processIds(hosts, unit)));
     const before = await processes();
@@ -108,8 +113,10 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
         `cairn submit -c mychannel hello --user billing --server tls://${host}:4222`,
       );
   });
+  test('a new user needs no restart', addBilling);
 
-  test('the REST API gets HTTPS, a token and an access log', async () => {
+  const secureRestApi = once(async () => {
+    await install();
     await deployment.createHttpsCertificate();
     const [commands] = commandsIn('deploy.md#on-machines');
     expect(commands).toContain('--https-cert-file');
@@ -121,8 +128,10 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
       .poll(() => deployment.run('ledger2', 'cat /var/log/cairn/access.log'))
       .toMatch(/"user":"shop".*"outcome":"committed"/);
   });
+  test('the REST API gets HTTPS, a token and an access log', secureRestApi);
 
   test('a bad setting stops one orderer, and reaches no other machine', async () => {
+    await install();
     await during('mistake', async () => {
       await administer(
         'cp cluster/cairn.env good.env; echo CAIRN_HTTP_USERS_FILE=/typo >>cluster/cairn.env',
@@ -135,6 +144,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('a NATS server that has lost its routes fails the deployment', async () => {
+    await install();
     // The first servers still get routes from those that have the old setting.
     await administer('cp cluster/cairn.env good.env; sed -i s/6222/6223/g cluster/cairn.env');
     await expectFailure('cairn deploy', 4, /no route to another NATS server/);
@@ -145,6 +155,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('a setting that was edited on a machine is not lost unasked', async () => {
+    await install();
     await deployment.run('ledger3', 'echo CAIRN_SITE=north >/etc/cairn/orderer3.env');
     await expectFailure('cairn deploy', 1, /orderer3\.env on .* would be lost \(line 1\)/);
     await administer('cairn deploy --overwrite');
@@ -152,6 +163,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('an outdated copy of the cluster directory does not bring back a revoked user', async () => {
+    await install();
     await administer(`cairn user add former; cairn deploy; cp -a cluster outdated
       cairn user remove former; cairn deploy`);
     await expectFailure('cairn deploy --dir outdated', 1, /newer copy of the cluster directory/);
@@ -159,6 +171,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('an orderer is stopped and started on its machine, but never at the cost of a quorum', async () => {
+    await install();
     await during('stop', async () => {
       await administer('cairn orderer stop orderer1');
       await deployment.run('ledger1', '! systemctl is-active cairn@orderer1');
@@ -169,6 +182,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('a machine of another cluster is refused', async () => {
+    await install();
     const other = `cairn init --dir other --machines ledger1
       cairn deploy --dir other --package ${PACKAGE} --overwrite`;
     await expectFailure(other, 1, /belongs to another cluster/);
@@ -181,6 +195,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('a key is rotated on its machine, and no copy of the old seed remains', async () => {
+    await install();
     const seed = await deployment.seedOn('ledger2');
     await during('rotation', async () => {
       expect(await administer('cairn orderer rotate-key orderer2')).toMatch(
@@ -192,6 +207,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('while a voter is down, no task stops another one', async () => {
+    await addBilling();
     await deployment.machines.stop('ledger1');
     const before = await deployment.processIds(hosts.slice(1));
     await during('degraded', async () => {
@@ -214,6 +230,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('certificates are renewed while ordering continues', async () => {
+    await install();
     const certificates = () =>
       Promise.all(hosts.map((host) => deployment.run(host, 'cat /etc/cairn/tls/nats.pem')));
     const before = await certificates();
@@ -222,6 +239,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('an orderer regains its data and its vote on a new disk', async () => {
+    await install();
     await deployment.run('ledger3', 'systemctl stop cairn@orderer3; rm -r /var/lib/cairn/orderer3');
     await during('disk', async () => {
       const status = await administer('cairn orderer start orderer3; cairn status');
@@ -232,6 +250,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('a backup is restored from a path that a shell would expand', async () => {
+    await install();
     const path = `'./-a $(touch owned) "b'\\''c"'`;
     await administer(`${commandsIn('backup.md#back-up-a-remote-orderer')[0]}mv backups/* ${path}`);
     await during('restore', async () => {
@@ -243,6 +262,8 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
 
   test('one command adds a voter, which is secured and monitored, and runs no NATS server', async () => {
+    await startPrometheus();
+    await secureRestApi();
     const [add] = commandsIn('maintain.md#add-an-orderer-on-a-new-machine');
     expect(add).toContain('cairn orderer add orderer4 --machine ledger4 --all');
     const before = await deployment.processIds(hosts);
@@ -251,13 +272,14 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     expect(await administer('cairn status')).toContain('4 of 4 voters up');
     await deployment.expectSecured('ledger4');
     await deployment.run('ledger4', '[ ! -e /etc/cairn/tls/nats.key ] && ! pgrep nats-server');
-    if (hasPrometheus) await deployment.untilScraped([1, 2, 3, 4].map((at) => `orderer${at}`));
+    await deployment.untilScraped([1, 2, 3, 4].map((at) => `orderer${at}`));
   });
 
   test('every receipt holds, and no orderer has reported a forgery', async () => {
+    await startPrometheus();
+    await during('last', async () => {});
     await expectReceiptsToHold(deployment, receipts);
     expectCleanDoctor(await administer('cairn deploy'));
-    if (!hasPrometheus) return;
     const alerts = 'max_over_time(ALERTS{alertname="CairnForgedMessages"}[1h])';
     expect(await deployment.query(alerts)).toEqual([]);
   });

@@ -26,5 +26,5 @@ if (root !== undefined && testPath !== undefined) {
 
 // Every Node.js process parses these certificates at startup, and only npm needs them.
 const installsPackages =
-  /\/(generated-clients|clone-install|image|[\w-]*machines?|packages|tutorial|verification|watch\/[\w-]+)\.long\./;
+  /\/(generated-clients|clone-install|image[\w-]*|[\w-]*machines?|packages|tutorial|verification|watch\/[\w-]+)\.long\./;
 if (!installsPackages.test(testPath ?? '')) delete process.env.NODE_EXTRA_CA_CERTS;

@@ -7,6 +7,7 @@ import { makeAuthority } from '../../support/authority.ts';
 import { temporaryFolder } from '../../support/folder.ts';
 import { type Engine, startEngine } from '../support/engine.ts';
 import { commandsIn, yamlIn } from '../support/manual.ts';
+import { imageArchive } from './build.ts';
 import { Administrator, STEP_TIMEOUT_MS, testProcedures } from './procedures.ts';
 
 const EARLIER_RELEASE = '0.13.0';
@@ -20,8 +21,7 @@ const write = (path: string, text: string): string => `cat >${path} <<'END'\n${t
 const inspect = (service: string, field: string): string =>
   `docker inspect --format '{{.${field}}}' $(docker compose ps --quiet ${service})`;
 
-/** `build` returns the archive of the image `cairn:TAG`. */
-export function testCompose(build: (tag: string) => Promise<string>): void {
+export function testCompose(): void {
   let engine: Engine;
   const admin = new Administrator({
     variant: 0,
@@ -48,7 +48,7 @@ export function testCompose(build: (tag: string) => Promise<string>): void {
 
   /** Replaces `docker compose build`, because the engine cannot reach a registry. */
   const install = async (tag: string): Promise<string> =>
-    `docker load --quiet --input '${await build(tag)}'
+    `docker load --quiet --input '${await imageArchive(tag)}'
     docker tag cairn:${tag} docker.io/library/cairn:local`;
 
   /**

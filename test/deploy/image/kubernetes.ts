@@ -5,6 +5,8 @@ import { checkout } from '../../docs/checkout.ts';
 import { kubectl } from '../../support/programs.ts';
 import { type Machines, startMachines } from '../support/machines.ts';
 import { commandsIn } from '../support/manual.ts';
+import { once } from '../support/once.ts';
+import { imageDirectory } from './build.ts';
 import { Administrator, blocksIn, STEP_TIMEOUT_MS, testProcedures } from './procedures.ts';
 
 const numbers = [1, 2, 3];
@@ -18,7 +20,7 @@ const prelude = `cd /mnt/deploy/kubernetes/overlays/development
   kubectl() { node /run/checkout/test/dist/deploy/support/containers/kubectl.js "$@"; }
   cairn() { node ${imageRoot}/opt/cairn/bin/cairn "$@"; }`;
 
-export function testKubernetes(imageDirectory: () => string): void {
+export function testKubernetes(): void {
   let machines: Machines;
   const admin = new Administrator({
     variant: 1,
@@ -41,7 +43,7 @@ export function testKubernetes(imageDirectory: () => string): void {
   beforeAll(async () => {
     const orderers = [...numbers, 4].map((number) => `orderer${number}`);
     const names = [...orderers, 'archive', 'nats', 'administrator'];
-    machines = await startMachines(names, imageDirectory());
+    machines = await startMachines(names, await imageDirectory());
     const addAliases = `hosts=$(sed 's/ nats$/& ${natsHosts}/' /etc/hosts); echo "$hosts" >/etc/hosts`;
     for (const name of names) await machines.run(name, addAliases);
     const copy = 'tar -C /run/checkout -c --exclude cluster --exclude backups deploy channels';
@@ -79,13 +81,15 @@ export function testKubernetes(imageDirectory: () => string): void {
     expect(await admin.follow(admin.block('save-the-genesis-blocks'), verify)).toContain('✓');
   });
 
-  testProcedures(admin);
+  const { createPayments, addAndRemoveOrderer } = testProcedures(admin);
 
   const [createLogin, createStates] = commandsIn('../reference/containers.md#archiver');
   const expectLogged = (pattern: RegExp) =>
     expect.poll(() => admin.follow('cat /mnt/archive.log'), { timeout: 120_000 }).toMatch(pattern);
 
-  test('the archiver copies every channel, and serves the archive to the orderers', async () => {
+  const startArchiver = once(async () => {
+    await createPayments();
+    await addAndRemoveOrderer();
     await admin.follow(
       createLogin,
       "sed -i '/components.archiver/s/# //' kustomization.yaml",
@@ -103,8 +107,10 @@ export function testKubernetes(imageDirectory: () => string): void {
     expect(await admin.follow('cairn status -c mychannel')).toMatch(/ archived \d+ /);
     await admin.follow('ssh orderer3 curl -fsS http://archive:8000/place');
   });
+  test('the archiver copies every channel, and serves the archive to the orderers', startArchiver);
 
   test("the archiver uses a channel's trusted state, and a bad state stops only that channel", async () => {
+    await startArchiver();
     await admin.follow(
       'echo damaged >mychannel.state; : >/mnt/archive.log',
       createStates,

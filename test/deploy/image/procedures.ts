@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest';
 import type { Ended } from '../support/machines.ts';
 import { commandsIn } from '../support/manual.ts';
+import { once } from '../support/once.ts';
 
 export const STEP_TIMEOUT_MS = 900_000;
 
@@ -89,11 +90,12 @@ export class Administrator {
   }
 }
 
-export function testProcedures(admin: Administrator): void {
+/** Returns the steps that create the channels `payments` and `later`. */
+export function testProcedures(admin: Administrator) {
   const { deployment } = admin;
   const { variant, ordererCount, cluster, asAdministrator } = deployment;
 
-  test('a new user submits to a new channel', async () => {
+  const createPayments = once(async () => {
     await admin.follow(
       admin.block('add-a-user'),
       admin.block('create-a-channel'),
@@ -101,6 +103,7 @@ export function testProcedures(admin: Administrator): void {
     );
     await admin.expectVoters('payments', ordererCount);
   });
+  test('a new user submits to a new channel', createPayments);
 
   test('a key rotation finishes despite the read-only keys, and destroys the old seed', async () => {
     const blocks = blocksIn('rotate-a-signing-key');
@@ -148,7 +151,7 @@ export function testProcedures(admin: Administrator): void {
     await admin.expectRecovered();
   });
 
-  test('an added orderer also votes in the channels that the deployment creates later', async () => {
+  const addOrderer = once(async () => {
     const blocks = blocksIn('add-an-orderer');
     await admin.follow(
       blocks[0],
@@ -166,12 +169,17 @@ export function testProcedures(admin: Administrator): void {
     );
     await admin.expectVoters('later', ordererCount + 1);
   });
+  test('an added orderer also votes in the channels that the deployment creates later', addOrderer);
 
-  test('the added orderer can be removed', async () => {
+  const addAndRemoveOrderer = once(async () => {
+    await addOrderer();
     const [leave, remove] = blocksIn('remove-an-orderer');
     expect(await admin.follow(leave, deployment.stopAddedOrderer, remove)).toContain(
       `orderer${ordererCount + 1} is no longer in the cluster`,
     );
     await admin.expectRecovered();
   });
+  test('the added orderer can be removed', addAndRemoveOrderer);
+
+  return { createPayments, addAndRemoveOrderer };
 }

@@ -45,7 +45,7 @@ export interface Machines {
 export function whyNoMachines(): string | null {
   if (process.platform !== 'linux') return 'only Linux has network namespaces';
   if (process.getuid?.() !== 0) return 'only root can create network namespaces';
-  const programs = ['systemd-nspawn', 'sshd', 'sudo', 'ss', 'pkill', 'curl'] as const;
+  const programs = ['systemd-nspawn', 'sshd', 'sudo', 'ss', 'pkill', 'curl', 'Prometheus'] as const;
   const missing = programs.find((name) => !hasProgram(name));
   if (missing !== undefined) return `there is no ${missing}`;
   if (!hasProgram('nats-server')) return 'there is no recent nats-server';

@@ -1,12 +1,12 @@
 /** Packs the CLI of this checkout or of a release, for installation on simulated machines. */
 import { execFile } from 'node:child_process';
-import { copyFileSync, existsSync, mkdirSync, renameSync } from 'node:fs';
+import { copyFileSync, cpSync, existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { TestContext } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
 import { releaseCache, requireCommit } from '../../releases/released-code.ts';
-import { makeGuardedDirectory } from '../../support/guarded-directory.ts';
+import { buildOnce } from './once.ts';
 
 /** Returns the command's output. The variables that `npm test` sets would redirect a nested npm. */
 export async function runOnHost(cwd: string, command: string, ...words: string[]): Promise<string> {
@@ -24,7 +24,11 @@ async function pack(sources: string, directory: string, ...options: string[]): P
 }
 
 /** Writes this checkout's packages to the directory, and returns the path of the CLI's tarball. */
-export const packCli = (directory: string): Promise<string> => pack(checkout, directory, '--built');
+export async function packCli(directory: string): Promise<string> {
+  const packed = await buildOnce('packages', (target) => pack(checkout, target, '--built'));
+  cpSync(packed, directory, { recursive: true });
+  return join(directory, readdirSync(packed).find((name) => /^cairn-cli-.*\.tgz$/.test(name))!);
+}
 
 /**
  * Writes the CLI's tarball of a release, such as `0.13.0`, to the directory as `released-0.13.0.tgz`,
@@ -37,21 +41,17 @@ export async function packReleasedCli(
 ): Promise<string> {
   const commit = requireCommit(release, skip);
   const cached = join(releaseCache, `cli-${commit.slice(0, 8)}.tgz`);
-  if (!existsSync(cached)) {
-    const { path, remove } = makeGuardedDirectory('cairn-release-');
-    try {
-      await runOnHost(path, 'git', 'clone', '--quiet', '--shared', '--no-checkout', checkout, '.');
-      await runOnHost(path, 'git', 'checkout', '--quiet', commit);
-      await runOnHost(path, 'npm', 'ci', '--prefer-offline', '--no-audit', '--no-fund');
-      const built = await pack(path, join(path, 'release'));
-      // Test files run in parallel, and none of them may see a partly written tarball.
-      mkdirSync(releaseCache, { recursive: true });
-      copyFileSync(built, `${cached}.${process.pid}`);
-      renameSync(`${cached}.${process.pid}`, cached);
-    } finally {
-      await remove();
-    }
-  }
+  await buildOnce(`cli-${release}`, async (path) => {
+    if (existsSync(cached)) return;
+    await runOnHost(path, 'git', 'clone', '--quiet', '--shared', '--no-checkout', checkout, '.');
+    await runOnHost(path, 'git', 'checkout', '--quiet', commit);
+    await runOnHost(path, 'npm', 'ci', '--prefer-offline', '--no-audit', '--no-fund');
+    const built = await pack(path, join(path, 'release'));
+    // An interrupted run must not leave a partly written tarball in the cache.
+    mkdirSync(releaseCache, { recursive: true });
+    copyFileSync(built, `${cached}.${process.pid}`);
+    renameSync(`${cached}.${process.pid}`, cached);
+  });
   const tarball = join(directory, `released-${release}.tgz`);
   copyFileSync(cached, tarball);
   return tarball;
