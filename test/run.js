@@ -7,6 +7,7 @@
  *   npm test -- packages/raft            run the files whose path contains this text
  *   npm test -- -t 'a part of a name'    run the tests whose name contains this text
  *   npm test -- --long --install         first install their programs with apt and micromamba (implied by CI=true)
+ *   npm test -- --long --strict          install every program, and fail if one is missing or a test is skipped
  *   npm test -- --bail 1                 pass flags to vitest (see "vitestOptions" in test/run.js)
  *
  * The errors of a failed file, and the logs of the processes that it started, are kept in
@@ -15,23 +16,33 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { cpus } from 'node:os';
 import { delimiter, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { checkout, checkTypes } from '../tools/build/build.js';
 import { exitOnUsageError, printHelp } from '../tools/build/help.js';
+import { FILES_MAX, FILES_MIN } from './runner/admission.js';
+import { reasonToSkip } from './runner/allowed-skips.js';
 import { baseEnvironment } from './runner/base-programs.js';
-import { countFailures, hasFailed, keepEvidence, readResults, testsIn } from './runner/report.js';
-import { findMissingTools, mayInstall } from './runner/tools.js';
+import {
+  countFailures,
+  failIfUnfinished,
+  hasFailed,
+  keepEvidence,
+  readResults,
+  testsIn,
+} from './runner/report.js';
+import { findMissingTools, isStrict, mayInstall } from './runner/tools.js';
 
 const SHOWN_ERROR_CHARACTERS_MAX = 1_000;
-const SHOWN_SLOW_FILES = 20;
+const SHOWN_SLOW_FILES = 40;
 
 const startMs = performance.now();
 
 const say = (line) => process.stdout.write(`${line}\n`);
 
 const text = { type: 'string' };
-const ownFlags = ['--long', '--install'];
+const ownFlags = ['--long', '--install', '--strict'];
 const isLong = process.argv.includes('--long');
 const words = process.argv.slice(2).filter((word) => !ownFlags.includes(word));
 const vitestOptions = {
@@ -86,14 +97,14 @@ async function prepareNats() {
  * Runs vitest once, and returns its exit code and the result of each file. The run's directory
  * keeps vitest's report and the evidence of each failed file.
  */
-async function runVitest(selection, parameters) {
+async function runVitest(selection, parameters, hasAdmission) {
   const results = join(checkout, 'test-results');
   mkdirSync(results, { recursive: true });
   const directory = mkdtempSync(join(results, `${selection}-`));
   const report = join(directory, 'report.json');
   const logs = join(directory, 'running');
   // More workers than a small machine has cores, because tests often wait for other processes.
-  const workers = `--maxWorkers=${selection === 'quick' ? 4 : 3}`;
+  const workers = `--maxWorkers=${selection === 'quick' ? 4 : hasAdmission ? FILES_MAX : FILES_MIN}`;
   const command = [
     join(checkout, 'node_modules', 'vitest', 'vitest.mjs'),
     'run',
@@ -101,7 +112,7 @@ async function runVitest(selection, parameters) {
     '--reporter=default',
     '--reporter=json',
     `--outputFile.json=${report}`,
-    `--reporter=${join(checkout, 'test', 'runner', 'stuck.js')}`,
+    `--reporter=${join(checkout, 'test', 'runner', 'supervisor.js')}`,
     ...(parameters.some((word) => word.startsWith('--maxWorkers')) ? [] : [workers]),
     ...parameters,
   ];
@@ -114,6 +125,7 @@ async function runVitest(selection, parameters) {
     env: {
       ...env,
       CAIRN_TESTS: selection,
+      TEST_ADMISSION: `${hasAdmission}`,
       TEST_BUILDS: builds.path,
       TEST_LOGS_ROOT: logs,
     },
@@ -127,6 +139,7 @@ async function runVitest(selection, parameters) {
   await builds.remove();
   const files = readResults(report);
   if (files === null) finish(0, 1, exitCode === 0 ? 1 : exitCode);
+  for (const file of files) failIfUnfinished(file, join(logs, relative(checkout, file.name)));
   for (const file of files.filter(hasFailed)) {
     const name = relative(checkout, file.name);
     file.evidence = join(directory, name);
@@ -137,12 +150,28 @@ async function runVitest(selection, parameters) {
   return { files, exitCode };
 }
 
+/** Returns the number of missing tools, plus the skipped tests that allowed-skips.js does not list. */
 function reportSkipped(files, missingTools) {
-  const skipped = testsIn(files).filter(({ status }) => status !== 'passed' && status !== 'failed');
-  if (skipped.length === 0 && missingTools.length === 0) return;
+  // A failed hook also skips tests, and is reported as a failure.
+  const skipped = files
+    .filter((file) => !hasFailed(file))
+    .flatMap(({ name, assertionResults }) =>
+      assertionResults
+        .filter(({ status }) => status !== 'passed')
+        .map(({ fullName }) => ({ path: relative(checkout, name), fullName })),
+    );
+  if (skipped.length === 0 && missingTools.length === 0) return 0;
   say(`\n${skipped.length} SKIPPED:`);
   for (const sentence of missingTools) say(`  ${sentence}`);
-  for (const { fullName } of skipped) say(`  ${fullName}`);
+  let unexcused = missingTools.length;
+  for (const { path, fullName } of skipped) {
+    const reason = reasonToSkip(path, fullName);
+    say(`  ${path}: ${fullName}`);
+    if (reason !== undefined) say(`    ${reason}`);
+    else if (isStrict) say('    FAILED: test/runner/allowed-skips.js does not list this test.');
+    if (reason === undefined) unexcused++;
+  }
+  return unexcused;
 }
 
 /** Shows where the long suite spends its time, even if CI keeps only the end of the output. */
@@ -153,6 +182,19 @@ function reportSlowest(files) {
   for (const file of slowest.slice(0, SHOWN_SLOW_FILES)) {
     say(`${secondsOf(file).toFixed(0).padStart(5)} s  ${relative(checkout, file.name)}`);
   }
+}
+
+function readCpuTimes() {
+  const sum = (kind) => cpus().reduce((total, { times }) => total + times[kind], 0);
+  return { busy: sum('user') + sum('sys'), 'at low priority': sum('nice'), idle: sum('idle') };
+}
+
+/** Shows whether the tests were limited by the CPU, or by waiting. */
+function reportCpuUse(before) {
+  const uses = Object.entries(readCpuTimes()).map(
+    ([kind, ms]) => `${((ms - before[kind]) / 1000).toFixed(0)} s ${kind}`,
+  );
+  say(`\nCPU time of the machine: ${uses.join(', ')}`);
 }
 
 /**
@@ -182,25 +224,31 @@ step('Building', process.execPath, [join('tools', 'build', 'build.js')]);
 // Several long tests need these declaration files, and must not write them at the same time.
 if (isLong) checkTypes('packages/testing', 'grafana');
 say('\n── Set-up');
-const natsServer = await prepareNats();
-say(`nats-server: ${natsServer}`);
-process.env.NATS_SERVER_BIN = natsServer;
+process.env.NATS_SERVER_BIN = await prepareNats();
 // Debian installs servers in /usr/sbin, which is only on root's PATH.
 process.env.PATH += `${delimiter}/usr/sbin`;
-const missingTools = isLong || process.argv.includes('--install') ? await findMissingTools() : [];
-for (const sentence of missingTools) say(`SKIPPING: ${sentence}`);
+const needsTools = isLong || process.argv.includes('--install');
+const missingTools = needsTools ? await findMissingTools() : [];
+say(`nats-server: ${process.env.NATS_SERVER_BIN}`);
+for (const sentence of missingTools) say(`${isStrict ? 'MISSING' : 'SKIPPING'}: ${sentence}`);
 if (missingTools.length > 0 && !mayInstall) say('Use --install to install missing tools.');
 
 say('\n── Tests');
 // Explicitly selected files and tests run even if they are long.
 const isSelection = positionals.length > 0 || values.testNamePattern !== undefined;
 const selection = isLong ? 'long' : isSelection ? 'all' : 'quick';
-const { files, exitCode } = await runVitest(selection, words);
-if (isLong && !isSelection) reportSlowest(files);
-if (isLong) reportSkipped(files, missingTools);
+const isWholeLongSuite = isLong && !isSelection;
+const timesBefore = readCpuTimes();
+const hasAdmission = isWholeLongSuite && values.maxWorkers === undefined;
+const { files, exitCode } = await runVitest(selection, words, hasAdmission);
+if (isWholeLongSuite) {
+  reportSlowest(files);
+  reportCpuUse(timesBefore);
+}
+const unexcused = isLong || isStrict ? reportSkipped(files, missingTools) : 0;
 reportFailed(files);
 const seconds = ((performance.now() - startMs) / 1000).toFixed(0);
 say(`\n${seconds} s in total`);
-const failed = countFailures(files);
+const failed = countFailures(files) + (isStrict ? unexcused : 0);
 const passed = testsIn(files).filter(({ status }) => status === 'passed').length;
 finish(passed, failed, failed > 0 ? 1 : exitCode);

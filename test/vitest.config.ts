@@ -9,6 +9,7 @@ import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { builtModules } from './runner/built-modules.ts';
+import { SlowestFirst } from './runner/sequencer.ts';
 
 // Exit if `npm test` is killed. The guards of the processes that tests started then stop those
 // processes.
@@ -71,6 +72,7 @@ export default defineConfig({
   root,
   test: {
     setupFiles: ['test/runner/setup.ts'],
+    ...(selection === 'long' && { sequence: { sequencer: SlowestFirst } }),
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
     execArgv: engineFlags,
     env: {

@@ -11,6 +11,19 @@ export function readResults(path) {
   }
 }
 
+/** supervisor.js writes this file among the logs of a test file that it has killed. */
+export const STUCK_FILE = 'stuck.txt';
+
+/** Marks a file as failed if its process was killed or crashed, which vitest's report does not do. */
+export function failIfUnfinished(file, logs) {
+  const stuck = join(logs, STUCK_FILE);
+  const unfinished = file.assertionResults.find(({ status }) => status === 'pending');
+  if (existsSync(stuck)) file.message = readFileSync(stuck, 'utf8');
+  else if (unfinished !== undefined) file.message ||= `"${unfinished.fullName}" did not finish.`;
+  else return;
+  file.status = 'failed';
+}
+
 export const hasFailed = ({ status }) => status === 'failed';
 
 export const testsIn = (files) => files.flatMap(({ assertionResults }) => assertionResults);

@@ -1,5 +1,7 @@
 /** Runs before each test file. */
-import { join, relative } from 'node:path';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
 
 /**
@@ -22,6 +24,12 @@ const { TEST_LOGS_ROOT: root } = process.env;
 const { testPath } = expect.getState();
 if (root !== undefined && testPath !== undefined) {
   process.env.TEST_LOGS = join(root, relative(join(import.meta.dirname, '..', '..'), testPath));
+  // If the file hangs, supervisor.js kills this process.
+  mkdirSync(dirname(process.env.TEST_LOGS), { recursive: true });
+  writeFileSync(`${process.env.TEST_LOGS}.pid`, `${process.pid}`);
+  if (process.env.TEST_ADMITTED_BY === `${process.ppid}`) {
+    while (!existsSync(`${process.env.TEST_LOGS}.admitted`)) await sleep(20);
+  }
 }
 
 // Every Node.js process parses these certificates at startup, and only npm needs them.

@@ -1,10 +1,13 @@
 /** Finds, and on request installs, the optional programs that the long tests need. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { checkout } from '../../tools/build/build.js';
 
-export const mayInstall = process.argv.includes('--install') || process.env.CI === 'true';
+export const isStrict = process.argv.includes('--strict');
+
+export const mayInstall =
+  isStrict || process.argv.includes('--install') || process.env.CI === 'true';
 
 const say = (line) => process.stdout.write(`${line}\n`);
 
@@ -17,15 +20,24 @@ function disableNewSshServer() {
   say(`The SSH server will not run on this host unless you delete ${marker}.`);
 }
 
-function installWithApt(name, packages) {
-  if (process.getuid?.() !== 0 || spawnSync('apt-get', ['--version']).status !== 0) return;
-  say(`Installing ${name}`);
-  if (name === 'sshd') disableNewSshServer();
+function runApt(...parameters) {
   const options = { stdio: 'ignore', env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' } };
-  const parameters = ['install', '-y', '-q', '--no-install-recommends', ...packages.split(' ')];
-  if (spawnSync('apt-get', parameters, options).status === 0) return;
-  spawnSync('apt-get', ['update', '-q'], options);
-  spawnSync('apt-get', parameters, options);
+  return spawnSync('apt-get', parameters, options).status === 0;
+}
+
+/** Takes a list of each program's name and its entry in support/programs.ts. */
+function installWithApt(programs) {
+  if (programs.length === 0 || process.getuid?.() !== 0 || !runApt('--version')) return;
+  const names = programs.map(([name]) => name);
+  say(`Installing ${names.join(', ')}`);
+  if (names.includes('sshd')) disableNewSshServer();
+  const lists = programs.map(([, { packages }]) => packages.split(' '));
+  const install = (packages) => runApt('install', '-y', '--no-install-recommends', ...packages);
+  // One call reads the package lists and runs the triggers only once.
+  if (install(lists.flat())) return;
+  runApt('update');
+  // A package that this distribution lacks must not prevent the installation of the others.
+  if (!install(lists.flat())) for (const packages of lists) install(packages);
 }
 
 const cache = join(checkout, 'node_modules', '.cache');
@@ -49,9 +61,18 @@ function installCompose() {
 function installNewestNats() {
   const prefix = join(cache, 'nats');
   if (!mayInstall || existsSync(join(prefix, 'nats-server'))) return;
-  if (spawnSync('apt-get', ['--version']).status !== 0) return;
-  say('Installing nats-server for simulated machines');
+  if (!runApt('--version')) return;
+  say('Installing the newest nats-server');
   spawnSync(join(checkout, '.ci', 'newest-nats'), [prefix], { stdio: 'inherit' });
+}
+
+/** Debian has no .NET. The tests find the SDK on the PATH. */
+function provideDotnet() {
+  const prefix = join(cache, 'dotnet');
+  const root = join(prefix, 'lib', 'dotnet');
+  const isInstalled = () => existsSync(join(root, 'dotnet'));
+  if (isStrict && !isInstalled()) installWithMicromamba('.NET', prefix, ['dotnet=10']);
+  if (isInstalled()) process.env.PATH = `${root}${delimiter}${process.env.PATH}`;
 }
 
 /** Debian has no kube-apiserver, so the Kubernetes programs come from conda-forge. */
@@ -61,8 +82,30 @@ function checkKubernetes() {
   const isInstalled = () => existsSync(join(programs, 'kube-apiserver'));
   const packages = ['kubernetes-server', 'kubernetes-client', 'etcd'];
   if (!isInstalled()) installWithMicromamba('kube-apiserver', prefix, packages);
-  if (isInstalled()) return null;
-  return 'kube-apiserver is not installed (--install needs micromamba for it): the manifests are not applied to a real API server';
+  if (isInstalled()) return [];
+  return [
+    'kube-apiserver is not installed (--install needs micromamba for it): the manifests are not applied to a real API server',
+  ];
+}
+
+/** Replaces the host's nats-server with the one that was installed for the tests. */
+async function useNewestNats() {
+  const { newestNatsServer } = await import('@cairn/test/support/programs');
+  if (newestNatsServer === undefined) return ["Debian unstable's nats-server is not installed"];
+  process.env.NATS_SERVER_BIN = newestNatsServer;
+  return [];
+}
+
+/** Some tests also need features of the kernel, which cannot be installed. */
+async function checkKernel() {
+  const { whyNoMachines } = await import('../dist/deploy/support/machines.js');
+  const { canTrace } = await import('@cairn/test/support/sync-trace');
+  const obstacle = whyNoMachines();
+  return [
+    ...(obstacle === null ? [] : [`simulated machines cannot run, because ${obstacle}`]),
+    ...(canTrace ? [] : ['strace is not allowed to trace processes']),
+    ...(existsSync('/dev/fuse') ? [] : ['/dev/fuse is needed for archives in a mounted bucket']),
+  ];
 }
 
 /** Returns one message for each missing tool, which says which tests are skipped. */
@@ -70,13 +113,21 @@ export async function findMissingTools() {
   // These come first, because the list of programs refers to the files that they install.
   installCompose();
   installNewestNats();
+  provideDotnet();
   const kubernetes = checkKubernetes();
   const { hasProgram, programs } = await import('@cairn/test/support/programs');
-  if (mayInstall) (await import('@cairn/grafana')).ensurePrometheus(process.env, say);
-  const messages = Object.entries(programs).map(([name, { packages, versionMin, neededFor }]) => {
-    if (hasProgram(name)) return null;
-    if (mayInstall && packages !== undefined) installWithApt(name, packages);
-    return hasProgram(name) ? null : `${name} (${versionMin} or later) is needed for ${neededFor}`;
-  });
-  return [...messages, kubernetes].filter((message) => message !== null);
+  const isMissing = ([name]) => !hasProgram(name);
+  let missing = Object.entries(programs).filter(isMissing);
+  if (mayInstall) {
+    (await import('@cairn/grafana')).ensurePrometheus(process.env, say);
+    installWithApt(missing.filter(([, it]) => it.packages && (isStrict || !it.isStrictOnly)));
+    missing = missing.filter(isMissing);
+  }
+  return [
+    ...missing.map(
+      ([name, it]) => `${name} (${it.versionMin} or later) is needed for ${it.neededFor}`,
+    ),
+    ...kubernetes,
+    ...(isStrict ? [...(await useNewestNats()), ...(await checkKernel())] : []),
+  ];
 }

@@ -20,7 +20,7 @@ export const dockerCompose =
     '/usr/libexec/docker/cli-plugins/docker-compose',
   ].find(existsSync) ?? 'docker-compose';
 
-/** The server that `--install` adds for the simulated machines, if it is present. */
+/** The server that `--install` adds, if it is present. `--strict` uses it for all tests. */
 export const newestNatsServer = [
   join(checkout, 'node_modules', '.cache', 'nats', 'nats-server'),
 ].find(existsSync);
@@ -31,6 +31,8 @@ interface Program {
   readonly versionMin: string;
   /** The Debian packages that `--install` adds. Other programs must be installed by hand. */
   readonly packages?: string;
+  /** No essential test needs the program, so only `--strict` installs it. */
+  readonly isStrictOnly?: true;
   /** Completes the sentence "It is needed for ...". */
   readonly neededFor: string;
 }
@@ -141,7 +143,27 @@ export const programs = {
     packages: 'victoria-metrics',
     neededFor: 'the tests of the dashboards on VictoriaMetrics',
   },
-  Go: { probe: ['/usr/bin/go', 'version'], versionMin: '1.18', neededFor: 'the examples in Go' },
+  Go: {
+    probe: ['/usr/bin/go', 'version'],
+    versionMin: '1.18',
+    packages: 'golang-go',
+    isStrictOnly: true,
+    neededFor: 'the examples in Go',
+  },
+  '.NET': {
+    probe: ['dotnet', '--list-sdks'],
+    versionMin: '10',
+    neededFor: 'the client that NSwag generates',
+  },
+  age: { ...usual('age', '1', "the manual's encrypted payloads"), isStrictOnly: true },
+  jq: { ...usual('jq', '1.5', "the manual's commands that edit JSON"), isStrictOnly: true },
+  OpenSSL: {
+    probe: ['openssl', 'version'],
+    versionMin: '3',
+    packages: 'openssl',
+    isStrictOnly: true,
+    neededFor: "the manual's certificates and timestamps",
+  },
   // This version is the first with Kustomize 5. Debian's is older.
   kubectl: {
     probe: [kubectl, 'version', '--client'],
