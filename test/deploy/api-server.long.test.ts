@@ -9,6 +9,7 @@ import { until } from '../support/until.ts';
 import { type ControlPlane, missingPrograms, startControlPlane } from './support/api-server.ts';
 import type { Manifest } from './support/manifests.ts';
 import { commandsIn } from './support/manual.ts';
+import { once } from './support/once.ts';
 import { enableComponents, prepareOverlay } from './support/overlays.ts';
 
 const skipped = ` (skipped: ${missingPrograms.join(', ')} not installed; run "npm test -- --long --install")`;
@@ -86,10 +87,7 @@ describe.skipIf(missingPrograms.length > 0)(
       );
     }
 
-    test.each([
-      ['development', 'cairn-development', 3],
-      ['production', 'cairn', 5],
-    ])('applies the %s overlay twice, and admits its pods', async (name, namespace, count) => {
+    async function applyOverlay(name: string, namespace: string, count: number): Promise<void> {
       await defineOperatorResources();
       const overlay = join(directory.path, 'deploy', 'kubernetes', 'overlays', name);
       const words = ['init', '--dir', join(overlay, 'cluster'), '--orderers', `${count}`];
@@ -112,9 +110,15 @@ describe.skipIf(missingPrograms.length > 0)(
         `kubectl -n ${namespace} get secret ${secretName} -o json`,
       );
       expect(atob(JSON.parse(stored).data[key])).toMatch(/^p[0-9a-f]{48}$/);
-    });
+    }
+
+    const applyDevelopment = once(() => applyOverlay('development', 'cairn-development', 3));
+    const applyProduction = once(() => applyOverlay('production', 'cairn', 5));
+    test('applies the development overlay twice, and admits its pods', applyDevelopment);
+    test('applies the production overlay twice, and admits its pods', applyProduction);
 
     test('adds both components to a running deployment, and admits their pods', async () => {
+      await applyProduction();
       const overlay = join(directory.path, 'deploy', 'kubernetes', 'overlays', 'production');
       enableComponents(overlay, 'https', 'archiver');
       const apply = `kubectl apply --server-side --validate=strict --kustomize '${overlay}'`;
@@ -145,6 +149,7 @@ describe.skipIf(missingPrograms.length > 0)(
       ['all orderers are ready', []],
       ['two orderers are not ready', ['orderer-1', 'orderer-2']],
     ])('the eviction loop replaces every pod when %s', async (_, unready: string[]) => {
+      await applyProduction();
       const before = await podsOf('cairn', 'orderer');
       await report(
         before.map(({ metadata }) => metadata.name),
@@ -250,6 +255,7 @@ describe.skipIf(missingPrograms.length > 0)(
       ['five nodes without zones', 'xxxxx', [5], [3]],
       ['three unequal zones', 'aaaaabbcc', [1, 2, 2], [1, 1, 1]],
     ])('production pods get separate nodes and zones on %s', async (_, zones, orderer, nats) => {
+      await applyProduction();
       const placed = await schedule(zones);
       for (const [program, perZone] of Object.entries({ orderer, nats })) {
         const nodes = placed[program]!;
@@ -262,6 +268,7 @@ describe.skipIf(missingPrograms.length > 0)(
     });
 
     test('an orderer gets a new volume after the loss of its node, and the old one is kept', async () => {
+      await applyDevelopment();
       const namespace = 'cairn-development';
       const run = (script: string) =>
         kubernetes.run(

@@ -85,14 +85,14 @@ test.each([
   expect(await isHealthy(pid)).toBe(true);
 });
 
-test('the check leaves no warning in the log of a Fabric adapter', () => {
+test('the check leaves no warning in the log of a Fabric adapter', async () => {
+  expect(await isHealthy(adapter.pid)).toBe(true);
   expect(adapterLog()).not.toMatch(/TLS/);
 });
 
 test('a URL is healthy only if it returns status 200', async () => {
-  await cluster.waitForLeader();
   const { operations } = cluster.place('orderer1');
-  await until('the orderer is ready', () => isHealthy(`${operations}/healthz`));
+  expect(await isHealthy(`${operations}/healthz`)).toBe(true);
   expect(await isHealthy(`${operations}/missing`)).toBe(false);
 });
 

@@ -41,7 +41,6 @@ beforeAll(async () => {
     ),
   );
   await cluster.found();
-  await cluster.waitForLeader();
 });
 
 afterAll(async () => {
@@ -78,7 +77,7 @@ async function rejectedTo(user: string, attempt: (nats: NatsConnection) => void)
   const { nats, refused } = await connectAt(0, user);
   attempt(nats);
   await nats.flush();
-  await until('the server has refused', () => refused.length > 0, 3_000).catch(() => {});
+  await until('the server has refused', () => refused.length > 0);
   await nats.close();
   return refused;
 }
@@ -201,11 +200,7 @@ describe('three clustered servers with the configuration that compose uses', () 
     const channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
     await channel.submit('before the restarts');
     const terms = () => cluster.metricOfAll('cairn_raft_term{channel="mychannel"}');
-    await until(
-      'all orderers agree on the term',
-      async () => new Set((await terms()).values()).size === 1,
-    );
-    const before = { leader: await cluster.waitForLeader(), terms: await terms() };
+    const before = { leader: (await cluster.settled()).leader, terms: await terms() };
 
     const blocks = new Map<string, number>();
     let slowestMs = 0;

@@ -40,7 +40,7 @@ async function expectSecured(variables: Record<string, string>, ...hosts: string
     .map(([name, value]) => [name, here(value).replaceAll('$(POD_NAMESPACE)', 'cairn')]);
   await cluster.stop('orderer1');
   await cluster.start('orderer1', Object.fromEntries(relevant));
-  await cluster.waitForLeader();
+  await cluster.settled();
   for (const host of hosts) await expectTokenRequired(host);
 }
 

@@ -57,10 +57,11 @@ afterAll(async () => {
   await guarded?.remove();
 });
 
-/** Creates a project that has installed the given released library, or else the current one. */
+/** Returns a project that has installed the given released library, or else the current one. */
 function makeProject(name: string, folder: string, releasedLibrary?: string): string {
   const isCurrent = releasedLibrary === undefined;
   const project = join(guarded.path, `${name}-${isCurrent ? 'today' : 'then'}`);
+  if (existsSync(project)) return project;
   const modules = join(project, 'node_modules');
   const library = join(modules, '@cairn', 'client');
   mkdirSync(isCurrent ? join(modules, '@cairn') : library, { recursive: true });
@@ -95,9 +96,13 @@ describe.each(releases)('programs written against $name', ({ name, folder }) => 
     const files = programsOf(folder).filter((file) => !needsPrefix(file));
     await run(makeProject(name, folder), ...files);
   });
+});
 
-  const hasOwnLibrary = isReleased(name) && !hasOldUsers(folder);
-  test.runIf(hasOwnLibrary)('run with the library of their release', async ({ skip }) => {
+/** The first release's library needs its own NATS users, which the last test provides. */
+const withLibrary = releases.filter(({ name, folder }) => isReleased(name) && !hasOldUsers(folder));
+
+describe.each(withLibrary)('programs written against $name', ({ name, folder }) => {
+  test('run with the library of their release', async ({ skip }) => {
     const library = await releasedCode(name, 'library', skip);
     const project = makeProject(name, folder, library);
     writeFileSync(join(project, 'basic.mjs'), readFileSync(basicProgram));
@@ -143,9 +148,9 @@ test('programs of all releases run with the NATS users of the first release', as
   await cluster.stopNats();
   await cluster.startNats();
   await cluster.start('orderer1');
-  await cluster.waitForLeader('mychannel');
-  const project = join(guarded.path, `${oldest!.name}-today`);
+  await cluster.settled();
+  const project = makeProject(oldest!.name, oldest!.folder);
   await run(project, ...programsOf(oldest!.folder));
   await run(makeProject(oldest!.name, oldest!.folder, library), 'library.mjs');
-  for (const { name } of releases) await run(join(guarded.path, `${name}-today`), 'library.mjs');
+  for (const { name, folder } of releases) await run(makeProject(name, folder), 'library.mjs');
 });

@@ -29,7 +29,8 @@ export class SlowestFirst extends BaseSequencer {
     const order = sorted
       .filter((file) => !deployments.includes(file))
       .sort((one, other) => groupOf(one) - groupOf(other));
-    for (const [at, file] of deployments.entries()) order.splice(at * FILES_PER_DEPLOYMENT, 0, file);
+    for (const [at, file] of deployments.entries())
+      order.splice(at * FILES_PER_DEPLOYMENT, 0, file);
     return order;
   }
 }

@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '@cairn/test/support/until';
 import { Hono } from 'hono';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import {
   AllowedHosts,
   type RunningServer,
@@ -16,26 +16,32 @@ const sockets: Socket[] = [];
 let server: RunningServer;
 
 afterEach(async () => {
+  vi.useRealTimers();
   for (const socket of sockets.splice(0)) socket.destroy();
   await server.close();
 });
 
-/** `/slow` responds when `release` is called. */
+/** `/slow` resolves `slowRequest`, and responds when `release` is called. */
 async function start(options: Partial<ServerOptions> = {}) {
   const app = new Hono<ServerEnvironment>();
   let release = (): void => {};
   const released = new Promise<void>((resolve) => {
     release = resolve;
   });
+  let notifySlowRequest = (): void => {};
+  const slowRequest = new Promise<void>((resolve) => {
+    notifySlowRequest = resolve;
+  });
   app.get('/', (context) => context.text('here'));
   app.post('/', async (context) => context.text(await context.req.text().catch(() => '')));
   app.get('/slow', async (context) => {
+    notifySlowRequest();
     await released;
     return context.text('late');
   });
   const listen = { host: '127.0.0.1', port: 0, setting: 'http', hosts: new AllowedHosts([]) };
   server = await startServer(app, { ...listen, ...options });
-  return release;
+  return { release, slowRequest };
 }
 
 function open() {
@@ -63,8 +69,8 @@ async function query(request: string) {
 }
 
 describe('a connection', () => {
-  test('waits for the next request until the idle timeout', async () => {
-    await start({ headersTimeoutMs: 100, idleTimeoutMs: 1_000 });
+  test('waits for the next request for longer than the timeout for headers', async () => {
+    await start({ headersTimeoutMs: 100 });
     const { socket, seen } = await query(GET);
     await sleep(500);
     socket.write(GET);
@@ -72,16 +78,25 @@ describe('a connection', () => {
       'the server to reach the expected state',
       async () => seen.text.split('200 OK').length === 3,
     );
+  });
+
+  test('is closed after the idle timeout, which it announces', async () => {
+    await start({ idleTimeoutMs: 1_000 });
+    const { seen } = await query(GET);
     expect(seen.text).toMatch(/Keep-Alive: timeout=1\b/i);
     await until('the server to reach the expected state', async () => seen.isClosed);
   });
 
   test('can be opened long before its first request', async () => {
-    await start({ headersTimeoutMs: 100, idleTimeoutMs: 1_000 });
+    await start({ headersTimeoutMs: 100 });
     const { socket, seen } = open();
     await sleep(500);
     socket.write(GET);
     await until('the server to reach the expected state', async () => seen.text.includes('200 OK'));
+  });
+
+  test('is closed silently if it sends no request until the idle timeout', async () => {
+    await start({ headersTimeoutMs: 100, idleTimeoutMs: 1_000 });
     const unused = open();
     await until('the server to reach the expected state', async () => unused.seen.isClosed);
     expect(unused.seen.text).toBe('');
@@ -122,11 +137,11 @@ describe('a connection', () => {
 
 describe('a server that is stopping', () => {
   test('loses no request that is in progress, in transit or on a new connection', async () => {
-    const release = await start();
+    const { release, slowRequest } = await start();
     const idle = await query(GET);
     const busy = open();
     busy.socket.write(GET.replace('/', '/slow'));
-    await sleep(50);
+    await slowRequest;
     const closed = server.close();
     idle.socket.write(GET);
     await until('the server to reach the expected state', async () => idle.seen.isClosed);
@@ -157,8 +172,8 @@ describe('a server that is stopping', () => {
     await start();
     open();
     await query(GET);
-    const startedMs = performance.now();
-    await server.close();
-    expect(performance.now() - startedMs).toBeLessThan(4_000);
+    // The shutdown's deadline is a timeout, so it never passes. Idle connections close on an interval.
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    await expect(server.close()).resolves.toBeUndefined();
   });
 });
