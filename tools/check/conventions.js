@@ -109,6 +109,25 @@ function findDuplicateImport(path, text) {
     .find((name) => duplicateNames.includes(name));
 }
 
+/** A bound below this can fail on a busy machine. Larger bounds only detect a hang. */
+const ELAPSED_BOUND_MIN_MS = 20_000;
+
+/** These tests still have such a bound. Do not add to this list. */
+const timedTests = [
+  'packages/client/test/connect/connect.test.ts',
+  'packages/daemon/test/http-archive.long.test.ts',
+  'test/cli/old-blocks.long.test.ts',
+];
+
+/** Finds an upper bound on real elapsed time, in a test that does not control the clock. */
+function findElapsedBound(path, text) {
+  if (!path.endsWith('.test.ts') || timedTests.includes(path)) return undefined;
+  if (text.includes('useFakeTimers')) return undefined;
+  const bounds = /expect\((?:performance|Date)\.now\(\) - \w+\)\.toBeLessThan\w*\(([\d_]+)\)/g;
+  const isTight = ([, boundMs]) => Number(boundMs.replaceAll('_', '')) < ELAPSED_BOUND_MIN_MS;
+  return [...text.matchAll(bounds)].find(isTight)?.[0];
+}
+
 function* findViolations(path, text) {
   const upward = findUpwardImport(path, text);
   if (upward !== undefined) yield `${upward} is in a higher layer. Move the shared code down.`;
@@ -116,6 +135,8 @@ function* findViolations(path, text) {
   if (internal !== undefined) yield `Import ${internal} from @cairn/client/internal.`;
   const duplicate = findDuplicateImport(path, text);
   if (duplicate !== undefined) yield `Import ${duplicate} from @cairn/client/administration.`;
+  const bound = findElapsedBound(path, text);
+  if (bound !== undefined) yield `${bound} can fail on a busy machine. Use virtual time.`;
   if (/(?<!\.test|\.d)\.ts$/.test(path) && !/^(#!.*\n)?\/\*\*/.test(text)) {
     yield 'Start the file with a comment that states its purpose.';
   }
