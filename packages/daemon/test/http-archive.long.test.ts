@@ -189,9 +189,7 @@ describe('a server', () => {
     async (_, fault) => {
       const [cause, said, how] = fault;
       reply = how;
-      const startedMs = performance.now();
       expect(await read(0, 10)).toEqual({ cause, text: expect.stringContaining(said) });
-      expect(performance.now() - startedMs).toBeLessThan(2_500);
       expect(requested).toHaveLength(1);
     },
   );
@@ -204,8 +202,7 @@ describe('a server', () => {
       response.on('close', () => response.destroy());
     };
     expect(await read(0, 250_000)).toHaveLength(250_000);
-    await new Promise((resolve) => setTimeout(resolve, 50));
-    expect(requested[0]!.socket.destroyed).toBe(true);
+    await expect.poll(() => requested[0]!.socket.destroyed).toBe(true);
   });
 
   test('that closes every connection is reported as not responding', async () => {

@@ -46,6 +46,25 @@ test('a server cannot hold a request by sending single bytes', async () => {
   expect(await readInChunks(1)).toMatchObject({ cause: 'slow' });
 });
 
+test.each([
+  ['before', false],
+  ['within', true],
+])('a reader gives up after a second of silence %s the response', async (_, hasBegun) => {
+  const server = createServer();
+  const address = `http://127.0.0.1:${await listenDuringTest(server)}`;
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const read = { address, path: 'file', from: 0, to: 10, nonce: null };
+  const response = new Promise<ArchiveResponse>((resolve) => new HttpArchive().read(read, resolve));
+  const [, outgoing] = await once(server, 'request');
+  if (hasBegun) {
+    outgoing.flushHeaders();
+    await nextResponse();
+  }
+  vi.advanceTimersByTime(1_000);
+  expect(await response).toMatchObject({ cause: 'slow' });
+});
+
 test('a slow archive that passes verification also serves readers', async () => {
   const server = createServer((_, response) => {
     vi.advanceTimersByTime(2_000);

@@ -8,7 +8,6 @@ import { RunningCluster } from './support/running-cluster.ts';
 let cluster: RunningCluster;
 beforeAll(async () => {
   cluster = await RunningCluster.start({ orderers: 1, channels: { mychannel: ['orderer1'] } });
-  await cluster.ready();
 });
 afterAll(() => cluster.end());
 

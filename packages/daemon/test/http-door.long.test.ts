@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { request as httpRequest } from 'node:http';
 import { connect } from 'node:net';
@@ -32,7 +33,6 @@ beforeAll(async () => {
     channels: { mychannel: names, alone: ['orderer1'] },
     batch: { maxTransactions: 500, maxTransactionBytes: 4096 },
   });
-  await cluster.ready();
 });
 afterAll(() => cluster.end());
 
@@ -134,10 +134,9 @@ describe('submitting over HTTP', () => {
     const { port } = new URL(cluster.door('orderer2'));
     const socket = connect(Number(port), '127.0.0.1');
     const head = 'POST /v1/channels/mychannel/transactions HTTP/1.1\r\nHost: localhost';
-    socket.write(`${head}\r\nContent-Length: 100\r\n\r\nhalf`);
-    await new Promise((resolve) => setTimeout(resolve, 100));
-    socket.destroy();
-    await new Promise((resolve) => setTimeout(resolve, 100));
+    // The server closes its side only after it has read the incomplete request.
+    socket.end(`${head}\r\nContent-Length: 100\r\n\r\nhalf`);
+    await once(socket.resume(), 'close');
     expect((await submit('whole')).status).toBe(200);
     expect(readFileSync(cluster.logFile('orderer2'), 'utf8')).not.toContain('INTERNAL');
   });
@@ -250,7 +249,6 @@ describe('a block whose JSON is larger than a NATS message', () => {
       batch: { maxTransactions: 5000, preferredBytes: 600 * 1024, maxTransactionBytes: 610 * 1024 },
     });
     try {
-      await big.ready();
       const url = `${big.door('orderer1')}/v1/channels/big`;
       const first = await submit('x'.repeat(600 * 1024), {}, `${url}/transactions`);
       expect(first.status).toBe(200);

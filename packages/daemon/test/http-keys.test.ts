@@ -12,7 +12,6 @@ let cluster: RunningCluster;
 beforeAll(async () => {
   const mychannel = ['orderer1', 'orderer2', 'orderer3'];
   cluster = await RunningCluster.start({ orderers: 3, channels: { mychannel } });
-  await cluster.ready();
 });
 afterAll(() => cluster.end());
 

@@ -5,7 +5,7 @@ import { fatal } from '@cairn/test/support/fatal';
 import { listenOnLoopback } from '@cairn/test/support/listen';
 import { parsePrometheus } from '@cairn/test/support/prometheus-text';
 import { until } from '@cairn/test/support/until';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { runOrderer } from '../src/run-orderer.ts';
 import { fetchJson } from './support/fetch-json.ts';
 import { RunningCluster } from './support/running-cluster.ts';
@@ -13,11 +13,9 @@ import { RunningCluster } from './support/running-cluster.ts';
 const names = ['orderer1', 'orderer2', 'orderer3'];
 let cluster: RunningCluster;
 
-beforeAll(async () => {
+async function start(): Promise<void> {
   cluster = await RunningCluster.start({ orderers: 3, channels: { mychannel: names } });
-  await cluster.ready();
-});
-afterAll(() => cluster.end());
+}
 
 const at = (path: string, name = 'orderer1') => `${cluster.operations(name)}${path}`;
 
@@ -32,6 +30,9 @@ async function sumOf(metric: string): Promise<number> {
 }
 
 describe('the operations listener', () => {
+  beforeAll(start);
+  afterAll(() => cluster.end());
+
   test('reports that the process is live and its channels are ready', async () => {
     expect((await fetchJson(at('/livez'))).status).toBe(200);
     const { status, json } = await fetchJson(at('/readyz'));
@@ -92,29 +93,27 @@ describe('the operations listener', () => {
     expect(status).toBe(404);
     expect(json).toMatchObject({ error: { code: 'NOT_FOUND' } });
   });
-});
 
-test("both of an orderer's listeners reject an unlisted host name", async () => {
-  const submit = 'POST /v1/channels/mychannel/transactions HTTP/1.1';
-  const requests = [
-    [cluster.door('orderer1'), submit],
-    [cluster.operations('orderer1'), 'PUT /loglevel HTTP/1.1'],
-  ] as const;
-  for (const [url, line] of requests) {
-    const { port } = new URL(url);
-    const own = `evil.example:${port}`;
-    const headers = [`Host: ${own}`, `Origin: http://${own}`, 'Content-Length: 17'];
-    const socket = connect(Number(port), '127.0.0.1');
-    socket.write([line, ...headers, 'Connection: close', '', '{"level":"fatal"}'].join('\r\n'));
-    const response = await text(socket);
-    expect(response).toContain(' 421 ');
-    expect(response).toContain('HOST_NOT_ALLOWED');
-  }
-  expect((await fetchJson(at('/loglevel'))).json).toEqual({ level: 'info' });
-});
+  test('and the REST listener reject an unlisted host name', async () => {
+    const submit = 'POST /v1/channels/mychannel/transactions HTTP/1.1';
+    const requests = [
+      [cluster.door('orderer1'), submit],
+      [cluster.operations('orderer1'), 'PUT /loglevel HTTP/1.1'],
+    ] as const;
+    for (const [url, line] of requests) {
+      const { port } = new URL(url);
+      const own = `evil.example:${port}`;
+      const headers = [`Host: ${own}`, `Origin: http://${own}`, 'Content-Length: 17'];
+      const socket = connect(Number(port), '127.0.0.1');
+      socket.write([line, ...headers, 'Connection: close', '', '{"level":"fatal"}'].join('\r\n'));
+      const response = await text(socket);
+      expect(response).toContain(' 421 ');
+      expect(response).toContain('HOST_NOT_ALLOWED');
+    }
+    expect((await fetchJson(at('/loglevel'))).json).toEqual({ level: 'info' });
+  });
 
-describe('a port that is in use', () => {
-  test('fails the start with a message that names the port, and leaves nothing open', async () => {
+  test('and the REST listener fail the start if their port is in use, name the port, and leave nothing open', async () => {
     const holder = createServer();
     const port = await listenOnLoopback(holder);
     try {
@@ -131,14 +130,17 @@ describe('a port that is in use', () => {
     } finally {
       holder.close();
     }
-    await cluster.ready();
+    await cluster.settled();
   });
 });
 
 describe('when members are down', () => {
+  beforeEach(start);
+  afterEach(() => cluster.end());
+
   test('readyz returns 503 and names the channel, and the metrics stay correct', async () => {
     await cluster.stopOrderer('orderer2');
-    await until('a leader is elected', async () => (await sumOf('cairn_raft_is_leader')) === 1);
+    await cluster.settled();
     await until(
       'two members are active',
       async () => (await sumOf('cairn_raft_active_nodes')) === 2,
@@ -154,7 +156,7 @@ describe('when members are down', () => {
     expect(await sumOf('cairn_raft_is_leader')).toBe(0);
     expect(await sumOf('cairn_raft_cluster_size')).toBe(3);
     await cluster.startOrderer('orderer2');
-    await until('a leader is elected', async () => (await sumOf('cairn_raft_is_leader')) === 1);
+    await cluster.settled();
   });
 
   test('readyz is 503 without NATS, and the REST API reports the same', async () => {

@@ -89,7 +89,6 @@ beforeAll(async () => {
     channels: { mychannel: names, audit: names },
     prepare: writeRemoval,
   });
-  await cluster.ready();
 });
 afterAll(() => cluster.end());
 
@@ -103,7 +102,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     const submit = () => fetchJson(url, { method: 'POST', body: 'two of three' });
     await until('a submission succeeds', async () => (await submit()).status === 200);
     await cluster.startOrderer('orderer1');
-    await cluster.ready();
+    await cluster.settled();
   });
 
   test('is not reported as broken by the cluster status or the metrics', async () => {
@@ -155,7 +154,7 @@ describe('an orderer that was removed from one of its two channels', () => {
     const config = cluster.configOf(REMOVED);
     const channels = config.channels.filter(({ name }) => name === 'mychannel');
     await cluster.startOrderer(REMOVED, { ...config, channels });
-    await cluster.ready();
+    await cluster.settled();
     const { json: readiness } = await fetchJson(`${cluster.operations(REMOVED)}/readyz`);
     expect(readiness.channels).toHaveLength(2);
     const log = () => readCompleteText(cluster.logFile(REMOVED));

@@ -12,12 +12,12 @@ import {
   parseChannelName,
   parseOrdererName,
 } from '@cairn/ledger';
-import type { Readiness } from '@cairn/orderer';
 import { channelToCreateOf } from '@cairn/orderer';
 import { nodeCrypto } from '@cairn/platform';
 import { openLmdbDisk, Store } from '@cairn/store';
 import { fatal } from '@cairn/test/support/fatal';
 import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
+import { waitUntilSettled } from '@cairn/test/support/settled';
 import { until } from '@cairn/test/support/until';
 import type { OrdererConfig } from '../../src/config.ts';
 import { ordererFileSchema } from '../../src/config-schema.ts';
@@ -37,9 +37,11 @@ export interface ClusterWish {
 export class RunningCluster {
   readonly nats: TestNatsServer;
   readonly #folder: string;
+  readonly #channels: readonly string[];
   readonly #configs = new Map<string, OrdererConfig>();
   readonly #running = new Map<string, RunningOrderer>();
 
+  /** Resolves when the cluster has settled. */
   static async start(wish: ClusterWish): Promise<RunningCluster> {
     const { configuration = '' } = wish;
     const cluster = new RunningCluster(await startNatsServer({ configuration }), wish);
@@ -49,6 +51,7 @@ export class RunningCluster {
         await wish.prepare?.(config);
       }
       for (const name of cluster.#configs.keys()) await cluster.startOrderer(name);
+      await cluster.settled();
       return cluster;
     } catch (error) {
       await cluster.end();
@@ -58,6 +61,7 @@ export class RunningCluster {
 
   private constructor(nats: TestNatsServer, wish: ClusterWish) {
     this.nats = nats;
+    this.#channels = Object.keys(wish.channels);
     this.#folder = mkdtempSync(join(tmpdir(), 'cairn-orderers-'));
     const names = Array.from({ length: wish.orderers }, (_, at) => `orderer${at + 1}`);
     for (const [channel, members] of Object.entries(wish.channels)) {
@@ -135,17 +139,16 @@ export class RunningCluster {
     return [...this.#running.keys()];
   }
 
-  /**
-   * Waits until every orderer is ready and knows each channel's leader. Readiness alone is not
-   * enough, because it ignores channels that have never had a leader.
-   */
-  async ready(): Promise<void> {
-    const isWell = async (name: string) => {
-      const response = await fetch(`${this.operations(name)}/readyz`);
-      const { ready, channels } = (await response.json()) as Readiness;
-      return ready && channels.every(({ problem }) => problem === null);
-    };
-    for (const name of this.names) await until('the orderer is ready', () => isWell(name));
+  /** Waits until the running members know the same leaders, have the same heights and are ready. */
+  async settled(): Promise<void> {
+    const listOrderers = () =>
+      [...this.#configs.keys()].map((name) => {
+        const isRunning = this.#running.has(name);
+        return { name, isRunning, operations: isRunning ? this.operations(name) : '' };
+      });
+    await waitUntilSettled(listOrderers, this.#channels);
+    const isReady = async (name: string) => (await fetch(`${this.operations(name)}/readyz`)).ok;
+    for (const name of this.names) await until(`${name} is ready`, () => isReady(name));
   }
 
   async end(): Promise<void> {

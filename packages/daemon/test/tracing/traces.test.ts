@@ -15,7 +15,6 @@ let made = 0;
 
 beforeAll(async () => {
   cluster = await RunningCluster.start({ orderers: 3, channels: { mychannel: names } });
-  await cluster.ready();
   const none = { kind: 'none' } as const;
   bus = await connectNatsBus({ servers: [cluster.nats.url], credentials: none, name: 'test' });
 });
