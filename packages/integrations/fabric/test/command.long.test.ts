@@ -9,12 +9,12 @@ import { promisify } from 'node:util';
 import { startCluster, type TestCluster } from '@cairn/test/support/cluster';
 import { cairn, cairnProgram } from '@cairn/test/support/command';
 import { dropPartialLine } from '@cairn/test/support/complete-lines';
-import { type GuardedProcess, startGuarded } from '@cairn/test/support/guarded-process';
+import { startGuarded } from '@cairn/test/support/guarded-process';
 import { canTrace, checkSyncs, traceOptions } from '@cairn/test/support/sync-trace';
 import { until } from '@cairn/test/support/until';
 import { ChannelCredentials } from '@grpc/grpc-js';
 import { common, orderer } from '@hyperledger/fabric-protos';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { releasedCode } from '../../../../test/releases/released-code.ts';
 import { readEnvelope } from '../src/envelopes.ts';
 import { certify, type Owner } from './support/certificates.ts';
@@ -33,7 +33,6 @@ const orderers = makeOrganization('OrdererMSP');
 const organization = makeOrganization('Org1MSP');
 const tlsRoot = certify({ name: 'tls', isAuthority: true });
 let cluster: TestCluster;
-let adapter: GuardedProcess;
 let port: string;
 
 function write(folder: string, certificate: string, key: string, owner: Owner): void {
@@ -70,11 +69,6 @@ async function serve(parameters: readonly string[], tracer: readonly string[] = 
   return { serving, itsPort };
 }
 
-/** Starts or restarts the adapter. */
-async function startAdapter(): Promise<void> {
-  ({ serving: adapter, itsPort: port } = await serve(words()));
-}
-
 beforeAll(async () => {
   cluster = await startCluster({ orderers: 3, users: ['front1'] });
   const root = channelGroup({ orderers: [orderers], applications: [organization] });
@@ -83,16 +77,20 @@ beforeAll(async () => {
   // A renewal left the old key behind, and its name sorts first.
   write(inside('old'), 'old.pem', '../msp/keystore/a_sk', certify({ name: 'old' }));
   write(inside('tls'), 'server.crt', 'server.key', certify({ name: 'localhost', issuer: tlsRoot }));
-  await startAdapter();
+  ({ itsPort: port } = await serve(words()));
   await administer('writer', 'add', 'front1');
+  // The adapter creates the Fabric channel some time after it has become a writer.
+  await until('the adapter accepts transactions', async () => (await pay()).status === 200, 30_000);
 });
 
 afterAll(() => cluster?.close());
 
-async function administer(...words: readonly string[]): Promise<void> {
-  const { exitCode, stderr } = await cairn([...words, '-c', 'trial', '--dir', cluster.directory]);
+async function administerIn(channel: string, ...words: readonly string[]): Promise<void> {
+  const { exitCode, stderr } = await cairn([...words, '-c', channel, '--dir', cluster.directory]);
   expect(exitCode, stderr).toBe(0);
 }
+
+const administer = (...words: readonly string[]) => administerIn('trial', ...words);
 
 interface Reply {
   readonly status: number;
@@ -131,8 +129,6 @@ test.skipIf(!canTrace)(
 );
 
 test.skipIf(!canTrace)('copy syncs the blocks before it reports success', async () => {
-  // The adapter creates the Fabric channel some time after it has become a writer.
-  await expect.poll(pay).toMatchObject(accepted);
   const [root, trace] = [realpathSync(cluster.directory), inside('copy.log')];
   writeFileSync(inside('ca.crt'), tlsRoot.pem);
   await promisify(execFile)('strace', [
@@ -147,7 +143,7 @@ test.skipIf(!canTrace)('copy syncs the blocks before it reports success', async 
 
 test('a Fabric transaction is stored in the Cairn channel under its own id', async () => {
   const bytes = makeTransaction(organization.members.client, 'trial');
-  await expect.poll(() => submit(bytes)).toMatchObject(accepted);
+  expect(await submit(bytes)).toMatchObject(accepted);
   const reader = (await cluster.sdk()).channel('trial');
   const { state } = await reader.transaction(readEnvelope(bytes).transactionId);
   expect(state).toBe('committed');
@@ -215,7 +211,7 @@ test('the channel keeps working during a rolling upgrade of the Cairn orderers',
     await cluster.stop(name);
     expect(await pay()).toMatchObject(accepted);
     await cluster.start(name);
-    await until(`${name} is ready`, async () => (await cluster.readiness(name))?.ready, 60_000);
+    await cluster.settled({ channel: 'trial' });
   }
 });
 
@@ -277,10 +273,21 @@ test('V3_0 can be enabled after "cairn fabric upgrade", which stops release 0.5 
 });
 
 test('a recreated Cairn channel is not mistaken for the original', async () => {
-  adapter.signal('SIGKILL');
-  await administer('channel', 'remove', '--yes');
-  await administer('channel', 'create', '-f', inside('channels/trial.yaml'));
-  await startAdapter();
+  const root = channelGroup({ orderers: [orderers], applications: [organization] });
+  writeFileSync(inside('again.block'), genesisBlock('again', root));
+  const own = words()
+    .map((word) => (word === inside('trial.block') ? inside('again.block') : word))
+    .concat('--blocks-dir', inside('again'));
+  const payThrough = (itsPort: string) =>
+    submit(makeTransaction(organization.members.client, 'again'), itsPort);
+  const first = await serve(own);
+  await administerIn('again', 'writer', 'add', 'front1');
+  await expect.poll(() => payThrough(first.itsPort)).toMatchObject(accepted);
+  await first.serving.kill();
+  await administerIn('again', 'channel', 'remove', '--yes');
+  await administerIn('again', 'channel', 'create', '-f', inside('channels/again.yaml'));
+  const second = await serve(own);
+  onTestFinished(() => second.serving.kill());
   const info = expect.stringContaining('the old channel was removed');
-  await expect.poll(pay).toMatchObject({ status: 503, info });
+  await expect.poll(() => payThrough(second.itsPort)).toMatchObject({ status: 503, info });
 });

@@ -28,7 +28,7 @@ describe.skipIf(findPostgres() === null)('commit order', () => {
     const { cluster } = setting;
     await Promise.all(cluster.names.map((name) => cluster.stop(name)));
     await Promise.all(cluster.names.map((name) => cluster.start(name, smallQueue)));
-    for (const channel of cluster.channels) await cluster.waitForLeader(channel);
+    await cluster.settled();
   }, 300_000);
   afterAll(() => setting?.close());
 
@@ -83,7 +83,7 @@ describe.skipIf(findPostgres() === null)('commit order', () => {
     const restart = async (limits: Record<string, string>): Promise<void> => {
       await Promise.all(cluster.names.map((name) => cluster.stop(name)));
       await Promise.all(cluster.names.map((name) => cluster.start(name, limits)));
-      await cluster.waitForLeader('mychannel');
+      await cluster.settled();
     };
     await restart({ CAIRN_LIMITS_QUEUE_BYTES_MAX: '100000' });
     onTestFinished(() => restart(smallQueue));

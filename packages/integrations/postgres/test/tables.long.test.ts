@@ -1,6 +1,5 @@
 /** The tables' guarantees, each tested with a real PostgreSQL server and a real channel. */
 import { readdirSync, readFileSync } from 'node:fs';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { ChannelClient } from '@cairn/client';
 import { cairn } from '@cairn/test/support/command';
 import { findPostgres, hasPgBouncer } from '@cairn/test/support/postgres-server';
@@ -331,7 +330,12 @@ describe.skipIf(findPostgres() === null)('a channel in PostgreSQL', () => {
     const work = database.transaction(async (queries) => {
       const [row] = await queries.query('SELECT pg_backend_pid() AS pid');
       sql(`SELECT pg_terminate_backend(${row?.pid})`);
-      await delay(500);
+      // Polling on another connection lets this one notice that it was closed.
+      const backend = `SELECT 1 FROM pg_stat_activity WHERE pid = ${row?.pid}`;
+      await until(
+        'the backend has exited',
+        async () => (await database.query(backend)).length === 0,
+      );
       await queries.query('SELECT 1');
     });
     await expect(work).rejects.toThrow('not queryable');
