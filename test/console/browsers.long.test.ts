@@ -7,6 +7,7 @@ import { type Browser, type BrowserContext, chromium, type Page } from 'playwrig
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { hasProgram } from '../support/programs.ts';
+import { settled } from '../support/settled.ts';
 
 const program = '/usr/bin/chromium';
 const hasChromium = hasProgram('chromium');
@@ -163,6 +164,7 @@ describe.skipIf(!hasChromium).sequential('the console in other browsers', () => 
       await touched.page.evaluate(change);
       onTestFinished(async () => {
         await cluster.run(['start', 'orderer2']);
+        await settled(cluster.dir);
       });
       await cluster.run(['kill', 'orderer2']);
       const { stdout } = await cluster.run(['submit', '-c', 'mychannel', 'later', '--json']);

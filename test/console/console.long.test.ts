@@ -8,14 +8,13 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { listenDuringTest } from '../support/listen.ts';
 import { hasProgram } from '../support/programs.ts';
+import { settled } from '../support/settled.ts';
 import { startTcpProxy } from '../support/tcp-proxy.ts';
 import { violationsIn } from './accessibility.ts';
 
 const program = '/usr/bin/chromium';
 const hasChromium = hasProgram('chromium');
 if (!hasChromium) process.stderr.write(`SKIPPED: console.long.test.ts needs ${program}\n`);
-
-const ELECTION_TIMEOUT_MS = 20_000;
 
 describe.skipIf(!hasChromium).sequential('the console', () => {
   let cluster: LocalCluster;
@@ -60,12 +59,11 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const former = (await leader.textContent())!;
     onTestFinished(async () => {
       await cluster.run(['start', former]);
+      await settled(cluster.dir);
     });
     await page.getByRole('button', { name: `kill ${former}` }).click();
     const happened = page.locator('.happenings li');
-    await happened
-      .filter({ hasText: `${former} is no longer the leader` })
-      .waitFor({ timeout: ELECTION_TIMEOUT_MS });
+    await happened.filter({ hasText: `${former} is no longer the leader` }).waitFor();
     const elected = happened.filter({ hasText: /orderer\d leads in term \d+/ });
     // On a busy machine, a second election can follow the first.
     const isShown = async (): Promise<boolean> => {
@@ -73,7 +71,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       const [next] = /orderer\d/.exec(text) ?? [former];
       return next !== former && (await leader.allTextContents()).includes(next);
     };
-    await expect.poll(isShown, { timeout: 2 * ELECTION_TIMEOUT_MS }).toBe(true);
+    await expect.poll(isShown).toBe(true);
     await page.getByRole('status').filter({ hasText: '2 of 3 up' }).waitFor();
     await page.locator('tr.down th', { hasText: former }).waitFor();
 
@@ -163,7 +161,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     for (let number = 0; number < 5; number++) {
       await cluster.run(['submit', '-c', 'mychannel', `block ${number}`]);
     }
-    await expect.poll(read, { timeout: 10_000 }).not.toMatch(/ 0\.0 blocks per second/);
+    await expect.poll(read).not.toMatch(/ 0\.0 blocks per second/);
     await page.waitForTimeout(6_000);
     expect(await read()).not.toMatch(/ 0\.0 blocks per second/);
   }, 30_000);
@@ -421,18 +419,21 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     60_000,
   );
 
-  // This test comes last, because the first token makes the REST API require tokens.
   test('shows who is signed in, signs out, and notices a revoked token', async () => {
-    await cluster.run(['user', 'add', 'ada', '--http', '--expires', '1h']);
-    const token = readFileSync(join(cluster.dir, 'keys', 'ada.token'), 'utf8').trim();
-    const { page, show } = await open('/channels/mychannel/blocks/1');
+    // The first token makes the REST API require tokens, so no other test can use this cluster.
+    const own = await startLocalCluster(1);
+    onTestFinished(() => own.close());
+    await own.run(['submit', '-c', 'mychannel', 'plain text']);
+    await own.run(['user', 'add', 'ada', '--http', '--expires', '1h']);
+    const token = readFileSync(join(own.dir, 'keys', 'ada.token'), 'utf8').trim();
+    const { page } = await open('/');
     const signIn = async () => {
       await page.getByLabel('Token').fill(token);
       await page.getByRole('button', { name: 'Sign in' }).click();
       await page.getByText('plain text').first().waitFor();
       await page.getByRole('banner').getByText('ada', { exact: true }).waitFor();
     };
-    await show();
+    await page.goto(`${own.clusterJson().console}/channels/mychannel/blocks/1`);
     await signIn();
     expect(await violationsIn(page)).toEqual([]);
     await page.setViewportSize({ width: 390, height: 844 });
@@ -443,7 +444,7 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
       token,
     );
     await signIn();
-    await cluster.run(['user', 'rotate', 'ada', '--expires', '1h', '--overlap', '0s']);
+    await own.run(['user', 'rotate', 'ada', '--expires', '1h', '--overlap', '0s']);
     await page.getByRole('heading', { name: 'Sign in to Cairn' }).waitFor({ timeout: 45_000 });
     await page.getByText('The token does not belong to any user.').waitFor();
   }, 90_000);

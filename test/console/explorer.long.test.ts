@@ -1,7 +1,6 @@
 /** The console's transaction views, in Chromium against a real orderer. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   asHash,
   type BlockJson,
@@ -15,8 +14,10 @@ import {
 } from '@cairn/ledger';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
+import { commandsIn, type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { chromiumProgram, hasChromium } from '../support/page-bundles.ts';
+import { settled } from '../support/settled.ts';
+import { until } from '../support/until.ts';
 import { violationsIn } from './accessibility.ts';
 import { judgeVectors, vectors } from './proof-form.ts';
 
@@ -48,6 +49,14 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     return (await response.json()) as { block: number; timestampMs: number };
   }
 
+  /** No test writes to `mychannel`, whose pages the tests compare exactly. */
+  async function createChannel(channel: string): Promise<void> {
+    const file = join(cluster.dir, '..', `${channel}.yaml`);
+    writeFileSync(file, `channel: ${channel}\n`);
+    await commandsIn(cluster.dir).done('channel', 'create', '-f', file);
+    await settled(cluster.dir, { channel });
+  }
+
   beforeAll(async () => {
     [cluster, browser] = await Promise.all([
       startLocalCluster(1),
@@ -58,7 +67,8 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
       await submit(`account-7@${version}`, `{"eventId":"e${version}"}`);
       if (version !== 10) continue;
       tenthMs = Date.now();
-      await sleep(1_100);
+      const secondOf = (ms: number) => Math.floor(ms / 1_000);
+      await until('the next second', () => secondOf(Date.now()) > secondOf(tenthMs));
     }
   }, 90_000);
   afterAll(async () => {
@@ -145,21 +155,25 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
   }, 60_000);
 
   test('shows new transactions unless it is paused', async () => {
-    const [page, live] = [await open('mychannel'), await open('mychannel')];
-    await expectIds(page, versions(60, 36));
+    await createChannel('live');
+    for (const id of versions(30, 1).toReversed()) await submit(id, '{}', 'live');
+    const [page, live] = [await open('live'), await open('live')];
+    await expectIds(page, versions(30, 6));
     await page.getByRole('button', { name: 'Pause' }).click();
-    await submit('account-7@61', '{"eventId":"e61"}');
-    await expectIds(live, versions(61, 37));
+    await submit('account-7@31', '{}', 'live');
+    await expectIds(live, versions(31, 7));
     await page.getByRole('link', { name: 'Newer' }).waitFor();
-    await expectIds(page, versions(60, 36));
+    await expectIds(page, versions(30, 6));
     await page.getByRole('button', { name: 'Go live' }).click();
-    await expectIds(page, versions(61, 37));
+    await expectIds(page, versions(31, 7));
   }, 60_000);
 
   test('lists the matching transaction, key and block when a number is searched for', async () => {
-    await submit('42', 'invoice');
-    await submit('42@1', '{"eventId":"e1"}');
-    const page = await open('mychannel');
+    await createChannel('numbers');
+    for (const id of versions(40, 1).toReversed()) await submit(id, '{}', 'numbers');
+    await submit('42', 'invoice', 'numbers');
+    await submit('42@1', '{"eventId":"e1"}', 'numbers');
+    const page = await open('numbers');
     await page.getByRole('searchbox').fill('42');
     await page.keyboard.press('Enter');
     const titles = () => page.locator('.matches b').allTextContents();
@@ -171,6 +185,7 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
   }, 60_000);
 
   test('finds a transfer by its payment id, and links it to the entries that mention it', async () => {
+    await createChannel('transfers');
     const transactions = [
       { id: 'payment-17', text: '{"from":"alice","to":"bob","amount":30,"status":"paid"}' },
       { key: 'alice', after: 0, text: '{"payment":"payment-17","amount":-30}' },
@@ -178,8 +193,8 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
       { key: 'carol', after: 0, text: '{"payment":"payment-170","amount":5}' },
     ];
     const init = { method: 'POST', body: JSON.stringify({ transactions }) };
-    expect((await fetch(`${url}/v1/channels/mychannel/atomic-batches`, init)).status).toBe(200);
-    const page = await open('mychannel');
+    expect((await fetch(`${url}/v1/channels/transfers/atomic-batches`, init)).status).toBe(200);
+    const page = await open('transfers');
     await page.getByRole('searchbox').fill('payment-17');
     await page.keyboard.press('Enter');
     await page.waitForURL('**/transactions/payment-17');
@@ -191,7 +206,8 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
   }, 60_000);
 
   test('shows an author only if the signature is valid', async () => {
-    const info = await (await fetch(`${url}/v1/channels/mychannel`)).json();
+    await createChannel('authors');
+    const info = await (await fetch(`${url}/v1/channels/authors`)).json();
     const channelId = asHash(fromHex((info as { channelId: string }).channelId));
     const signer = nobleCrypto.createSigner(new Uint8Array(32).fill(7));
     const author = encodeKey(signer.publicKey);
@@ -204,23 +220,24 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
       signature,
     }));
     const init = { method: 'POST', body: JSON.stringify({ transactions }) };
-    expect((await fetch(`${url}/v1/channels/mychannel/atomic-batches`, init)).status).toBe(200);
-    await submit('unsigned', 'pay 5');
-    const page = await open('mychannel');
+    expect((await fetch(`${url}/v1/channels/authors/atomic-batches`, init)).status).toBe(200);
+    await submit('unsigned', 'pay 5', 'authors');
+    const page = await open('authors');
     await expect
       .poll(async () => (await column(page, 6)).slice(0, 3), POLL)
       .toEqual(['none', '✗ invalid signature', `${author.slice(0, 16)}…`]);
     expect(await violationsIn(page)).toEqual([]);
     await page.getByRole('link', { name: 'genuine' }).click();
     await page.locator('.fields').getByText(author).waitFor();
-    await page.goto(`${url}/channels/mychannel/transactions/forged`);
+    await page.goto(`${url}/channels/authors/transactions/forged`);
     await page.locator('.fields').getByText('invalid signature').waitFor();
     expect(await page.content()).not.toContain(author);
   }, 60_000);
 
   test('shows hostile payloads as plain text', async () => {
-    for (const [id, [payload]] of Object.entries(hostile)) await submit(id, payload, 'audit');
-    const page = await open('audit');
+    await createChannel('hostile');
+    for (const [id, [payload]] of Object.entries(hostile)) await submit(id, payload, 'hostile');
+    const page = await open('hostile');
     const shown = Object.values(hostile).map(([, text]) => text);
     await expect
       .poll(() => column(page, 3), POLL)
@@ -234,8 +251,8 @@ describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
     'shows JSON fields without clipping at a width of %i',
     async (width) => {
       const payment = `{"eventId":"${'e'.repeat(40)}","memo":"${'rent '.repeat(30)}","cents":-1250,"balance":196379}`;
-      await submit(`${'k'.repeat(50)}@1`, payment);
-      const page = await open(`mychannel/keys/${'k'.repeat(50)}`);
+      await submit(`${'k'.repeat(50)}@1`, payment, 'audit');
+      const page = await open(`audit/keys/${'k'.repeat(50)}`);
       await page.setViewportSize({ width, height: 800 });
       await page.getByText('cents -1250').waitFor();
       await page.getByText('balance 196379').waitFor();
