@@ -34,27 +34,30 @@ let cluster: TestCluster;
 let prometheus: RunningPrometheus;
 let work: { stop(): Promise<void> };
 let startedAtMs = 0;
+/** A cluster whose channels have lost their quorum. */
+let stopped: Awaited<ReturnType<typeof startWatchedCluster>>;
+const cleanups: (() => Promise<unknown>)[] = [];
 
 /** Selects all channels, and a short time range. */
 const filledIn = (expression: string): string =>
   fillVariables(expression, { channel: '.*', __rate_interval: '20s', __range: '15s' });
 
-const query = (expression: string) => queryInstant(prometheus.url, filledIn(expression));
+const query = (expression: string, { url } = prometheus) => queryInstant(url, filledIn(expression));
 
 /** Evaluates every query at one instant, with and without a filter that matches all targets. */
-async function expectSameWithFilter(): Promise<void> {
+async function expectSameWithFilter(server: RunningPrometheus): Promise<void> {
   // Scrapes and rules that are in progress can still add samples with an earlier timestamp.
   const time = Date.now() / 1000;
   await until(
     'all later scrapes and rules have finished',
     async () => {
       const later = `min(timestamp(up)) > ${time} and min(timestamp(cairn:cutoff)) > ${time + 2} and max(cairn:seen) > ${time}`;
-      return (await query(later)).length > 0;
+      return (await query(later, server)).length > 0;
     },
     40_000,
   );
   const evaluate = async (expression: string) => {
-    const all = await queryRange(prometheus.url, expression, { start: time, end: time, step: 1 });
+    const all = await queryRange(server.url, expression, { start: time, end: time, step: 1 });
     // The order of a sum can affect its last digits.
     return all
       .map(
@@ -75,7 +78,7 @@ async function expectSameWithFilter(): Promise<void> {
 const ofOneDown = ['CairnMembersDown', 'CairnOrdererDown'];
 
 /** Submits to both channels, with an occasional rejected transaction and REST request. */
-async function keepWorking() {
+async function keepWorking(cluster: TestCluster) {
   const channels = await Promise.all(
     cluster.channels.map(async (name) => {
       const client = await cluster.sdk();
@@ -106,13 +109,12 @@ async function keepWorking() {
   };
 }
 
-beforeAll(async () => {
-  if (program === null) return;
+async function startWatchedCluster(orderers: number) {
   const channels = { mychannel: 'channel: mychannel\n', audit: 'channel: audit\n' };
-  startedAtMs = Date.now();
-  cluster = await startCluster({ orderers: 5, channels });
-  prometheus = await startPrometheus({
-    program,
+  const cluster = await startCluster({ orderers, channels });
+  cleanups.push(() => cluster.close());
+  const prometheus = await startPrometheus({
+    program: program!,
     directory: join(cluster.directory, 'prometheus'),
     port: (await findFreePorts()).nats,
     intervalSeconds: 1,
@@ -121,13 +123,27 @@ beforeAll(async () => {
       labels: { env: 'prod', zone: `zone${at % 3}` },
     })),
   });
-  work = await keepWorking();
-}, 90_000);
+  cleanups.push(() => prometheus.stop());
+  return { cluster, prometheus };
+}
+
+beforeAll(async () => {
+  if (program === null) return;
+  // The second cluster loses its quorum first, so that its alerts' delay passes during other tests.
+  stopped = await startWatchedCluster(3);
+  const earlierWork = await keepWorking(stopped.cluster);
+  startedAtMs = Date.now();
+  ({ cluster, prometheus } = await startWatchedCluster(5));
+  work = await keepWorking(cluster);
+  const known = async () => (await query('cairn:channel_known', stopped.prometheus)).length === 2;
+  await until('Prometheus knows both channels', known, 60_000);
+  await earlierWork.stop();
+  for (const name of stopped.cluster.names.slice(0, 2)) await stopped.cluster.kill(name);
+}, 180_000);
 
 afterAll(async () => {
   await work?.stop();
-  await prometheus?.stop();
-  await cluster?.close();
+  for (const cleanup of cleanups.reverse()) await cleanup();
 });
 
 describe.skipIf(program === null).sequential('Prometheus next to a cluster', () => {
@@ -243,17 +259,20 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
     {
       timeout: 120_000,
     },
-    expectSameWithFilter,
+    () => expectSameWithFilter(prometheus),
   );
 
   test('follows a stop and a restart of the leader', {
     timeout: 120_000,
-  }, async () => {
+  }, async ({ onTestFinished }) => {
     const steps: string[] = [];
     const seen: string[] = [];
     const channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
     let troubles: string[] = [];
     await work.stop();
+    onTestFinished(async () => {
+      work = await keepWorking(cluster);
+    });
     await replayFailover({
       channel: 'mychannel',
       orderers: cluster.names.map((name) => cluster.place(name)),
@@ -300,15 +319,15 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
   test('returns the same with and without a filter after the channels have stopped', {
     timeout: 180_000,
   }, async () => {
-    for (const name of cluster.names.slice(0, 3)) await cluster.kill(name);
     const [, critical] = expressions.find(([title]) => title.endsWith('Alerts firing'))!;
+    const filtered = withFilter(filledIn(critical), 'env="prod"');
     // CairnChannelUnavailable and CairnNoLeader fire for each of the two channels.
     await until(
       'the filtered overview counts four critical alerts',
-      async () => ((await query(withFilter(filledIn(critical), 'env="prod"')))[0]?.value ?? 0) >= 4,
+      async () => ((await query(filtered, stopped.prometheus))[0]?.value ?? 0) >= 4,
       120_000,
     );
-    await expectSameWithFilter();
+    await expectSameWithFilter(stopped.prometheus);
   });
 
   /** Returns the rows of the overview's alert table while one member is down. */

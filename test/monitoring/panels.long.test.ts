@@ -1,6 +1,6 @@
 /**
  * Asserts the text and colors that a person sees in Grafana, as `@grafana/data` computes them from
- * a real Prometheus. The tests run in order, while a cluster of three loses one orderer after
+ * a real Prometheus. One test follows a cluster of three while it loses one orderer after
  * another. A second cluster with the same names stays healthy. If VictoriaMetrics is installed, it
  * receives the same samples, and must show the same.
  */
@@ -16,7 +16,7 @@ import {
   startPrometheus,
 } from '@cairn/grafana';
 import { chromium } from 'playwright-core';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { withDefaults } from '../../grafana/preview/src/frames.ts';
 import type { Content, Panel, Text } from '../../grafana/preview/src/render.ts';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
@@ -168,255 +168,259 @@ const states = (state: string) =>
     cluster.names.map((name) => [name, cluster.isRunning(name) ? state : 'down [red]']),
   );
 
-describe.skipIf(program === null)('Grafana shows', { timeout: 150_000 }, () => {
-  test('a healthy cluster', async () => {
-    await expectPanels('channel', () => ({
-      'Leader (stat)': `${leader} [blue]`,
-      'Health (stat)': 'healthy [green]',
-      'Cluster size (stat)': '3 [blue]',
-      'Problems (table)': [
-        {
-          Problem: 'No problems [green]',
-          Meaning: expect.any(String),
-          'Next step': 'No action is needed.',
-        },
-      ],
-      'Members (table)': cluster.names.map((name) => ({
-        Member: name,
-        Role: name === leader ? 'leader [blue]' : 'follower [blue]',
-        Uptime: expect.stringMatching(/^\d+ (s|mins?) \[\w+\]$/),
-        Lag: expect.stringMatching(/^\d+ blocks \[blue\]$/),
-        'Disk free': expect.stringMatching(/iB \[blue\]$/),
-        'Disk write': expect.stringMatching(/s \[\w+\]$/),
-        NATS: 'connected [green]',
-      })),
-      'Failures tolerated (stat)': '1 [blue]',
-      'Leader (state-timeline)': { [leader]: 'leads [blue]' },
-      'Knows a leader (state-timeline)': states('yes [green]'),
-      'State of the channel on each orderer (state-timeline)': states('active [green]'),
-      'Id index size (timeseries)': cluster.names,
-      'Id index backlog (timeseries)': cluster.names,
-    }));
-    await expectPanels('overview', () => ({
-      'Unavailable (stat)': '0 [gray]',
-      'Channels (table)': withRows({
-        Channel: 'mychannel',
-        Leader: `${leader} [blue]`,
-        Health: 'healthy [green]',
-        'Cluster size': '3',
-        'Failures tolerated': '1',
-        Alerts: '0 [gray]',
-        Transactions: expect.stringMatching(/^[1-9]\d*\.\d tx\/s$/),
-        'p99 to commit': expect.stringMatching(/^[\d.]+ m?s$/),
-      }),
-    }));
-    // A busy machine can raise real alerts, so test the empty alert table by selecting a cluster
-    // that does not exist.
-    await expectPanels('overview', () => ({ 'Alerts (table)': 'No alerts.' }), { job: 'none' });
-    await expectPanels('orderer', () => ({
-      'Connected to NATS (stat)': cluster.names.map((name) => `${name} yes [green]`).join(', '),
-      'NATS server (state-timeline)': Object.fromEntries(
-        cluster.names.map((name) => [`${name} on cairn-local`, 'connected [green]']),
-      ),
-      'Credentials expire in (stat)': 'credentials never [green]',
-      'HTTPS expires in (stat)': 'never [green]',
-      'Access problems (stat)':
-        'dropped lines 0 [green], failing issuers 0 [green], closed APIs 0 [green]',
-    }));
-  });
-
-  test('an idle channel', async () => {
-    await expectPanels('overview', () => ({
-      'Channels (table)': withRows({
-        Channel: 'audit',
-        Transactions: '0.0 tx/s',
-        'p99 to commit': '-',
-      }),
-    }));
-  });
-
-  /** Renders every panel, and returns the keys of those without data. */
-  async function checkAllPanels(): Promise<string[]> {
-    const all = await Promise.all(
-      ['overview', 'channel', 'orderer'].map((name) => render(name, {}, () => true)),
-    );
-    for (const { key, content } of all.flat()) {
-      const text = JSON.stringify(content.kind === 'graph' ? content.ticks : content);
-      expect(text, key).not.toMatch(/NaN|undefined|Infinity|∞|"text":""/);
-      if (content.kind === 'graph')
-        expect(
-          content.series.map(({ name }) => name),
-          key,
-        ).not.toContain('');
-    }
-    return all
-      .flat()
-      .flatMap(({ key, content }) => (Object(content).text === 'No data' ? [key] : []));
-  }
-
-  test('data or an explanation in every panel with the default variables, as after following a link', async () => {
-    expect(await checkAllPanels()).toEqual([]);
-  });
-
-  test('the worst channel first', async () => {
-    const where = ['-c', 'mychannel', '--dir', cluster.directory];
-    isLoaded = false;
-    await load;
-    await cairnHere(['channel', 'freeze', ...where]);
-    await expectPanels('overview', () => ({
-      'Channels (table)': [
-        expect.objectContaining({ Channel: 'mychannel', Cause: 'Frozen [red]' }),
-        expect.objectContaining({ Channel: 'audit', Health: 'healthy [green]' }),
-      ],
-    }));
-    await cairnHere(['channel', 'unfreeze', ...where]);
-  });
-
-  test('a stopped leader', async () => {
-    const stopped = await cluster.waitForLeader();
-    await cluster.stop(stopped);
-    await cluster.waitForLeader('mychannel', stopped);
-    await expectPanels('channel', () => ({
-      'Leader (stat)': `${leader} [blue]`,
-      'Health (stat)': 'degraded [yellow]',
-      'Health history (state-timeline)': {
-        channel: 'degraded [yellow]',
-        [stopped]: 'problem [yellow]',
+async function expectHealthyCluster(): Promise<void> {
+  await expectPanels('channel', () => ({
+    'Leader (stat)': `${leader} [blue]`,
+    'Health (stat)': 'healthy [green]',
+    'Cluster size (stat)': '3 [blue]',
+    'Problems (table)': [
+      {
+        Problem: 'No problems [green]',
+        Meaning: expect.any(String),
+        'Next step': 'No action is needed.',
       },
-      'Members (table)': withRows({ Member: stopped, Role: 'down [red]', NATS: '- [gray]' }),
-      'Failures tolerated (stat)': '0 [yellow]',
-      'Leader (state-timeline)': { [leader]: 'leads [blue]' },
-      'Knows a leader (state-timeline)': states('yes [green]'),
-      'State of the channel on each orderer (state-timeline)': states('active [green]'),
-    }));
-    await expectPanels('orderer', () => ({
-      'Connected to NATS (stat)': expect.stringContaining(`${stopped} no [red]`),
-      'Silent peers (timeseries)': cluster.names
-        .filter((name) => name !== stopped)
-        .map((name) => `${name} does not hear ${stopped}`),
-    }));
-    await expectPanels('overview', () => ({
+    ],
+    'Members (table)': cluster.names.map((name) => ({
+      Member: name,
+      Role: name === leader ? 'leader [blue]' : 'follower [blue]',
+      Uptime: expect.stringMatching(/^\d+ (s|mins?) \[\w+\]$/),
+      Lag: expect.stringMatching(/^\d+ blocks \[blue\]$/),
+      'Disk free': expect.stringMatching(/iB \[blue\]$/),
+      'Disk write': expect.stringMatching(/s \[\w+\]$/),
+      NATS: 'connected [green]',
+    })),
+    'Failures tolerated (stat)': '1 [blue]',
+    'Leader (state-timeline)': { [leader]: 'leads [blue]' },
+    'Knows a leader (state-timeline)': states('yes [green]'),
+    'State of the channel on each orderer (state-timeline)': states('active [green]'),
+    'Id index size (timeseries)': cluster.names,
+    'Id index backlog (timeseries)': cluster.names,
+  }));
+  await expectPanels('overview', () => ({
+    'Unavailable (stat)': '0 [gray]',
+    'Channels (table)': withRows({
+      Channel: 'mychannel',
+      Leader: `${leader} [blue]`,
+      Health: 'healthy [green]',
+      'Cluster size': '3',
+      'Failures tolerated': '1',
+      Alerts: '0 [gray]',
+      Transactions: expect.stringMatching(/^[1-9]\d*\.\d tx\/s$/),
+      'p99 to commit': expect.stringMatching(/^[\d.]+ m?s$/),
+    }),
+  }));
+  // A busy machine can raise real alerts, so test the empty alert table by selecting a cluster
+  // that does not exist.
+  await expectPanels('overview', () => ({ 'Alerts (table)': 'No alerts.' }), { job: 'none' });
+  await expectPanels('orderer', () => ({
+    'Connected to NATS (stat)': cluster.names.map((name) => `${name} yes [green]`).join(', '),
+    'NATS server (state-timeline)': Object.fromEntries(
+      cluster.names.map((name) => [`${name} on cairn-local`, 'connected [green]']),
+    ),
+    'Credentials expire in (stat)': 'credentials never [green]',
+    'HTTPS expires in (stat)': 'never [green]',
+    'Access problems (stat)':
+      'dropped lines 0 [green], failing issuers 0 [green], closed APIs 0 [green]',
+  }));
+}
+
+async function expectIdleChannel(): Promise<void> {
+  await expectPanels('overview', () => ({
+    'Channels (table)': withRows({
+      Channel: 'audit',
+      Transactions: '0.0 tx/s',
+      'p99 to commit': '-',
+    }),
+  }));
+}
+
+/** Renders every panel, and returns the keys of those without data. */
+async function checkAllPanels(): Promise<string[]> {
+  const all = await Promise.all(
+    ['overview', 'channel', 'orderer'].map((name) => render(name, {}, () => true)),
+  );
+  for (const { key, content } of all.flat()) {
+    const text = JSON.stringify(content.kind === 'graph' ? content.ticks : content);
+    expect(text, key).not.toMatch(/NaN|undefined|Infinity|∞|"text":""/);
+    if (content.kind === 'graph')
+      expect(
+        content.series.map(({ name }) => name),
+        key,
+      ).not.toContain('');
+  }
+  return all
+    .flat()
+    .flatMap(({ key, content }) => (Object(content).text === 'No data' ? [key] : []));
+}
+
+async function expectWorstChannelFirst(): Promise<void> {
+  const where = ['-c', 'mychannel', '--dir', cluster.directory];
+  isLoaded = false;
+  await load;
+  await cairnHere(['channel', 'freeze', ...where]);
+  await expectPanels('overview', () => ({
+    'Channels (table)': [
+      expect.objectContaining({ Channel: 'mychannel', Cause: 'Frozen [red]' }),
+      expect.objectContaining({ Channel: 'audit', Health: 'healthy [green]' }),
+    ],
+  }));
+  await cairnHere(['channel', 'unfreeze', ...where]);
+}
+
+async function stopLeader(): Promise<void> {
+  const { leader: stopped } = await cluster.settled();
+  await cluster.stop(stopped);
+  await cluster.settled();
+  await expectPanels('channel', () => ({
+    'Leader (stat)': `${leader} [blue]`,
+    'Health (stat)': 'degraded [yellow]',
+    'Health history (state-timeline)': {
+      channel: 'degraded [yellow]',
+      [stopped]: 'problem [yellow]',
+    },
+    'Members (table)': withRows({ Member: stopped, Role: 'down [red]', NATS: '- [gray]' }),
+    'Failures tolerated (stat)': '0 [yellow]',
+    'Leader (state-timeline)': { [leader]: 'leads [blue]' },
+    'Knows a leader (state-timeline)': states('yes [green]'),
+    'State of the channel on each orderer (state-timeline)': states('active [green]'),
+  }));
+  await expectPanels('orderer', () => ({
+    'Connected to NATS (stat)': expect.stringContaining(`${stopped} no [red]`),
+    'Silent peers (timeseries)': cluster.names
+      .filter((name) => name !== stopped)
+      .map((name) => `${name} does not hear ${stopped}`),
+  }));
+  await expectPanels('overview', () => ({
+    'Unavailable (stat)': '0 [gray]',
+    'Orderers (stat)': 'up 2 [blue], known 3 [blue]',
+    'Alerts (table)': withRows(
+      { Alert: 'CairnOrdererDown', Channel: '-', Orderer: stopped },
+      { Alert: 'CairnMembersDown', Channel: 'mychannel', Orderer: '-' },
+    ),
+  }));
+}
+
+async function loseQuorum(): Promise<void> {
+  await cluster.kill((await cluster.settled()).leader);
+  await expectPanels('channel', () => ({
+    'Leader (stat)': 'no leader [red]',
+    'Health (stat)': 'unavailable [red]',
+    'Failures tolerated (stat)': '0 [yellow]',
+    'Leader for (stat)': '- [gray]',
+    'Leader (state-timeline)': { 'no leader': 'no leader [red]' },
+    'Knows a leader (state-timeline)': states('no [red]'),
+  }));
+  await expectPanels('overview', () => ({
+    'Unavailable (stat)': '2 [red]',
+    'Channels (table)': withRows({
+      Channel: 'mychannel',
+      Leader: 'no leader [red]',
+      Health: 'unavailable [red]',
+      Cause: 'Quorum lost [red]',
+    }),
+    'Alerts (table)': withRows({
+      Severity: 'critical',
+      Alert: 'CairnNoLeader',
+      Channel: 'mychannel',
+      Orderer: '-',
+    }),
+  }));
+  await checkAllPanels();
+}
+
+async function expectOnlyIntendedAlertColumns(): Promise<void> {
+  const [alerts] = await render('overview', {}, (key) => key === 'Alerts (table)');
+  const columns = ['Severity', 'Alert', 'State', 'Channel', 'Orderer', 'Member', 'Cause', 'Reason'];
+  expect.soft(columns).toEqual(expect.arrayContaining(Object(alerts?.content).columns));
+  expect(JSON.stringify(alerts)).not.toContain('No alerts.');
+}
+
+async function expectNamesakeClusterHealthy(): Promise<void> {
+  const job = 'other-cairn';
+  await expectPanels(
+    'channel',
+    () => ({
+      'Leader (stat)': 'orderer1 [blue]',
+      'Health (stat)': 'healthy [green]',
+      'Knows a leader (state-timeline)': { orderer1: 'yes [green]' },
+    }),
+    { job },
+  );
+  await expectPanels(
+    'overview',
+    () => ({
       'Unavailable (stat)': '0 [gray]',
-      'Orderers (stat)': 'up 2 [blue], known 3 [blue]',
-      'Alerts (table)': withRows(
-        { Alert: 'CairnOrdererDown', Channel: '-', Orderer: stopped },
-        { Alert: 'CairnMembersDown', Channel: 'mychannel', Orderer: '-' },
-      ),
-    }));
-  });
+      'Channels (table)': [
+        expect.objectContaining({ Channel: 'mychannel', Leader: 'orderer1 [blue]' }),
+      ],
+      'Alerts (table)': expect.not.arrayContaining([
+        expect.objectContaining({ Alert: 'CairnNoLeader' }),
+      ]),
+    }),
+    { job },
+  );
+}
 
-  test('a lost quorum', async () => {
-    await cluster.kill(await cluster.waitForLeader());
-    await expectPanels('channel', () => ({
-      'Leader (stat)': 'no leader [red]',
-      'Health (stat)': 'unavailable [red]',
-      'Failures tolerated (stat)': '0 [yellow]',
-      'Leader for (stat)': '- [gray]',
-      'Leader (state-timeline)': { 'no leader': 'no leader [red]' },
-      'Knows a leader (state-timeline)': states('no [red]'),
-    }));
-    await expectPanels('overview', () => ({
-      'Unavailable (stat)': '2 [red]',
-      'Channels (table)': withRows({
-        Channel: 'mychannel',
-        Leader: 'no leader [red]',
-        Health: 'unavailable [red]',
-        Cause: 'Quorum lost [red]',
-      }),
-      'Alerts (table)': withRows({
-        Severity: 'critical',
-        Alert: 'CairnNoLeader',
-        Channel: 'mychannel',
-        Orderer: '-',
-      }),
-    }));
-    await checkAllPanels();
-  });
-
-  test('only the intended columns in the alert table, and never "No alerts." in a cell', async () => {
-    const [alerts] = await render('overview', {}, (key) => key === 'Alerts (table)');
-    const columns = [
-      'Severity',
-      'Alert',
-      'State',
-      'Channel',
-      'Orderer',
-      'Member',
-      'Cause',
-      'Reason',
-    ];
-    expect.soft(columns).toEqual(expect.arrayContaining(Object(alerts?.content).columns));
-    expect(JSON.stringify(alerts)).not.toContain('No alerts.');
-  });
-
-  test('a healthy cluster as healthy, although a failing cluster has the same channel and orderer names', async () => {
-    const job = 'other-cairn';
-    await expectPanels(
-      'channel',
-      () => ({
-        'Leader (stat)': 'orderer1 [blue]',
-        'Health (stat)': 'healthy [green]',
-        'Knows a leader (state-timeline)': { orderer1: 'yes [green]' },
-      }),
-      { job },
+async function expectSameInPreview(): Promise<void> {
+  const preview = await startPreview(prometheus.url, 0);
+  onTestFinished(() => preview.close());
+  const browser = await chromium.launch({ executablePath: '/usr/bin/chromium' });
+  onTestFinished(() => browser.close());
+  const page = await browser.newPage({ viewport: { width: 1600, height: 1000 } });
+  const red = 'rgb(224, 47, 68)';
+  const colorsOf = (selector: string, text: string, property: string) =>
+    page.evaluate(
+      `[...document.querySelectorAll('${selector}')].filter((each) => each.textContent === '${text}').map((each) => each.style.${property})`,
     );
-    await expectPanels(
-      'overview',
-      () => ({
-        'Unavailable (stat)': '0 [gray]',
-        'Channels (table)': [
-          expect.objectContaining({ Channel: 'mychannel', Leader: 'orderer1 [blue]' }),
-        ],
-        'Alerts (table)': expect.not.arrayContaining([
-          expect.objectContaining({ Alert: 'CairnNoLeader' }),
-        ]),
-      }),
-      { job },
-    );
-  });
+  const open = async (name: string) => {
+    const from = Math.floor(Date.now() / 1000) - 20;
+    await page.goto(`${preview.url}/?dashboard=${name}&from=${from}`);
+    const state = () => page.evaluate('document.body.dataset.state');
+    expect(await until('the page is drawn', state, 60_000)).toBe('drawn');
+  };
+  await open('channel');
+  expect(await colorsOf('.big', 'no leader', 'color')).toEqual([red]);
+  expect(await colorsOf('.state', 'no leader', 'background')).toContain(red);
+  await page.getByRole('link', { name: 'Open' }).first().click();
+  await page.getByRole('heading', { name: 'CairnNoLeader' }).waitFor();
+  await open('channel');
+  await page.getByRole('link', { name: 'Id index' }).click();
+  await page.getByRole('heading', { name: 'Id index size' }).waitFor();
+  await open('overview');
+  expect(await colorsOf('td', 'no leader', 'color')).toEqual([red, red]);
+}
 
-  test.skipIf(!hasProgram('chromium'))('the same text and colors as the preview', async () => {
-    const preview = await startPreview(prometheus.url, 0);
-    onTestFinished(() => preview.close());
-    const browser = await chromium.launch({ executablePath: '/usr/bin/chromium' });
-    onTestFinished(() => browser.close());
-    const page = await browser.newPage({ viewport: { width: 1600, height: 1000 } });
-    const red = 'rgb(224, 47, 68)';
-    const colorsOf = (selector: string, text: string, property: string) =>
-      page.evaluate(
-        `[...document.querySelectorAll('${selector}')].filter((each) => each.textContent === '${text}').map((each) => each.style.${property})`,
-      );
-    const open = async (name: string) => {
-      const from = Math.floor(Date.now() / 1000) - 20;
-      await page.goto(`${preview.url}/?dashboard=${name}&from=${from}`);
-      const state = () => page.evaluate('document.body.dataset.state');
-      expect(await until('the page is drawn', state, 60_000)).toBe('drawn');
-    };
-    await open('channel');
-    expect(await colorsOf('.big', 'no leader', 'color')).toEqual([red]);
-    expect(await colorsOf('.state', 'no leader', 'background')).toContain(red);
-    await page.getByRole('link', { name: 'Open' }).first().click();
-    await page.getByRole('heading', { name: 'CairnNoLeader' }).waitFor();
-    await open('channel');
-    await page.getByRole('link', { name: 'Id index' }).click();
-    await page.getByRole('heading', { name: 'Id index size' }).waitFor();
-    await open('overview');
-    expect(await colorsOf('td', 'no leader', 'color')).toEqual([red, red]);
-  });
+async function loseAllOrderers(): Promise<void> {
+  await cluster.kill(cluster.names.find((name) => cluster.isRunning(name))!);
+  await expectPanels('channel', () => ({
+    'Health (stat)': 'unknown [gray]',
+    'Leader (stat)': 'unknown [gray]',
+    'Failures tolerated (stat)': 'unknown [gray]',
+    'Knows a leader (state-timeline)': states('yes [green]'),
+  }));
+  await expectPanels('overview', () => ({
+    'Unknown (stat)': '2 [yellow]',
+    'Healthy (stat)': '0 [gray]',
+  }));
+  await expectPanels('orderer', () => ({ 'Version (stat)': 'unknown [blue]' }));
+  await checkAllPanels();
+}
 
-  test('nothing green when all orderers are down', async () => {
-    await cluster.kill(cluster.names.find((name) => cluster.isRunning(name))!);
-    await expectPanels('channel', () => ({
-      'Health (stat)': 'unknown [gray]',
-      'Leader (stat)': 'unknown [gray]',
-      'Failures tolerated (stat)': 'unknown [gray]',
-      'Knows a leader (state-timeline)': states('yes [green]'),
-    }));
-    await expectPanels('overview', () => ({
-      'Unknown (stat)': '2 [yellow]',
-      'Healthy (stat)': '0 [gray]',
-    }));
-    await expectPanels('orderer', () => ({ 'Version (stat)': 'unknown [blue]' }));
-    await checkAllPanels();
-  });
-});
+test.skipIf(program === null)(
+  'Grafana shows a cluster from health to the loss of all orderers',
+  { timeout: 600_000 },
+  async ({ skip }) => {
+    await expectHealthyCluster();
+    await expectIdleChannel();
+    // With the default variables, as after following a link, every panel has data or an explanation.
+    expect(await checkAllPanels()).toEqual([]);
+    await expectWorstChannelFirst();
+    await stopLeader();
+    await loseQuorum();
+    await expectOnlyIntendedAlertColumns();
+    await expectNamesakeClusterHealthy();
+    if (hasProgram('chromium')) await expectSameInPreview();
+    await loseAllOrderers();
+    skip(!hasProgram('chromium'), 'The preview was not checked, because Chromium is missing.');
+  },
+);
