@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { cairnProgram } from '../support/command.ts';
-import { until } from '../support/until.ts';
+import { settled } from '../support/settled.ts';
 import { type LocalCluster, startLocalCluster } from './support.ts';
 
 let cluster: LocalCluster;
@@ -93,9 +93,7 @@ describe('submit --lines', () => {
     );
     const command = /cairn (submit --channel audit --lines \S+ .*)\n$/.exec(cut.stderr)?.[1] ?? '';
     expect(command).toMatch(/ --id-prefix paused/);
-    await until('the channel has a leader again', async () => {
-      return (await cluster.run(['status', '-c', 'audit'])).exitCode === 0;
-    });
+    await settled(cluster.dir);
     const words = command.replace(/--timeout-ms 1500|--dir \S+/g, '').trim();
     const { exitCode } = await cluster.run(words.split(/ +/), { input });
     expect(exitCode).toBe(0);
@@ -138,4 +136,31 @@ describe('submit --lines', () => {
     expect(conflict.exitCode).toBe(1);
     expect(conflict.stderr).toMatch(/^line 2: .*different content/m);
   });
+});
+
+test('piping input prints a warning that a rerun would order it again, and suggests a prefix that prevents this', async () => {
+  const submit = (...more: readonly string[]) =>
+    cluster.run(['submit', '-c', 'mychannel', '--lines', '-', ...more], { input: 'a\nb\n' });
+  const first = await submit();
+  expect(first.stdout).toMatch(/^2 transactions ordered in block \d+; 0 rejected\.\n$/);
+  const option =
+    /creates duplicates\. .* add (--id-prefix) (\S+)\n/.exec(first.stderr)?.slice(1) ?? [];
+  const again = await submit(...option);
+  expect(again.stdout).toMatch(/, 2 of them by an earlier attempt; 0 rejected/);
+  expect(again.stderr).not.toMatch(/creates duplicates/);
+});
+
+test('a piped record gets no receipt if it differs from the record already ordered under its id', async () => {
+  const submit = (input: string, ...more: readonly string[]) =>
+    cluster.run(['submit', '-c', 'mychannel', '--lines', '-', '--id-prefix', 'p', ...more], {
+      input,
+    });
+  await submit('00123,5\na,b\n');
+  const again = await submit('123,5\na;b\n');
+  expect(again).toMatchObject({
+    exitCode: 1,
+    stdout: '0 transactions ordered; 1 rejected; 1 record skipped.\n',
+  });
+  expect(again.stderr).toMatch(/<123,5>, but the ledger has <00123,5>\. .*--similar skip/);
+  expect((await submit('123,5\na;b\n', '--similar', 'skip')).exitCode).toBe(0);
 });

@@ -106,7 +106,7 @@ export class Deployment {
     const words = [...this.expand(line).split(' '), '--dir', this.path(owner)];
     const variables = { ...environment, CAIRN_DIR: this.path(owner) };
     const { exitCode, out, notes } = await cairn(words, variables);
-    return { exitCode, out, text: `${out}\n${notes}`.trim() };
+    return { exitCode, out, notes, text: `${out}\n${notes}`.trim() };
   }
 
   run(...command: Parameters<Deployment['launch']>) {
