@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cairn } from '../support/command.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
-import { until } from '../support/until.ts';
 import { anyFreePorts, commandsIn } from './support.ts';
 
 const directory = makeGuardedDirectory('cairn-at-once-', { hasDetached: true });
@@ -36,17 +35,11 @@ interface Change {
   readonly isThere: (after: State) => boolean;
 }
 
-async function statusIfHealthy() {
-  const { exitCode, stdout } = await here('status', '--json');
-  return exitCode === 0 ? JSON.parse(stdout) : null;
-}
-
 async function stateNow() {
   const users: { name: string }[] = await json('user', 'list');
   const { administrators } = await json('admin', 'list', '-c', 'mychannel');
   const { writers } = await json('writer', 'list', '-c', 'mychannel');
-  // A new channel has no leader for a second or more if its first election ends in a split vote.
-  const { channels } = await until('all channels have a leader', statusIfHealthy, 60_000);
+  const { channels } = await json('status');
   const [mychannel] = channels.filter((each: { channel: string }) => each.channel === 'mychannel');
   const cluster = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
   return {

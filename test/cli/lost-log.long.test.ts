@@ -29,7 +29,7 @@ test('an only voter without its log exits, and both remedies in its message work
   await crashAndStartWithoutLog();
   renameSync(elsewhere, log);
   await cluster.start(NAME);
-  await cluster.waitForLeader();
+  await cluster.settled();
   expect(await channel.transaction('payment-17')).toMatchObject({ block });
 
   await channel.submit('pay 6');

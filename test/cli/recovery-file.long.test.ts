@@ -2,7 +2,6 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { until } from '../support/until.ts';
 import { commandsIn, startLocalCluster } from './support.ts';
 
 test('a recovery is written to a file, reviewed, signed in turn and applied', async () => {
@@ -32,10 +31,10 @@ test('a recovery is written to a file, reviewed, signed in turn and applied', as
   await done('orderer', 'stop', 'orderer2', '--force');
   const hasNoLeader = async () =>
     JSON.parse((await here('status', ...channel, '--json')).stdout).channels[0].leader === null;
-  await until('mychannel has no leader', hasNoLeader, 60_000);
-  await here('orderer', 'start', 'orderer3', '--timeout-ms', '1000');
+  expect(await hasNoLeader()).toBe(true);
+  await done('orderer', 'start', 'orderer3');
   const lossy = ['recover', 'orderer3', ...channel, '--force', '--out', at('lossy.yaml')];
-  await until('orderer3 responds', async () => (await here(...lossy)).exitCode === 0, 60_000);
+  await done(...lossy);
 
   expect(await here('recover', ...channel, '--yes')).toMatchObject({
     exitCode: 1,

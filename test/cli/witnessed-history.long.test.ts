@@ -14,7 +14,7 @@ import { commandsIn } from './support.ts';
 test('a rewritten history verifies without a policy and fails with one', async () => {
   const cluster = await startCluster({ orderers: 1 });
   onTestFinished(() => cluster.close());
-  const { here, done } = commandsIn(cluster.directory);
+  const { done } = commandsIn(cluster.directory);
   const folder = temporaryFolder();
   const save = (name: string, content: string | Uint8Array): string => {
     writeFileSync(join(folder, name), content);
@@ -69,7 +69,7 @@ test('a rewritten history verifies without a policy and fails with one', async (
   }
   await submit('payment-16', 'pay 1 to carol');
   await restartAfter(() => cpSync(data, backup, { recursive: true }));
-  await cluster.waitForLeader();
+  await cluster.settled();
   await submit('payment-17', 'pay 5 to alice');
   const honest = await collect('honest', ...auditPolicy);
   const original = await prove('--witness', honest.url);
@@ -85,7 +85,7 @@ test('a rewritten history verifies without a policy and fails with one', async (
     rmSync(data, { recursive: true });
     cpSync(backup, data, { recursive: true });
   });
-  await cluster.waitForLeader();
+  await cluster.settled();
   await submit('payment-17', 'pay 500 to mallory');
   await submit('payment-18', 'pay 2 to bob');
   const unwitnessed = await prove();
@@ -113,13 +113,8 @@ test('a rewritten history verifies without a policy and fails with one', async (
     rmSync(data, { recursive: true });
     await done('orderer', 'restore', backup, '--to', data);
   });
-  await until(
-    'the channel is recovered',
-    async () => {
-      return (await here('recover', ...channel, '--yes')).exitCode === 0;
-    },
-    60_000,
-  );
+  await cluster.waitForNats();
+  await done('recover', ...channel, '--yes');
   await submit('payment-17', 'pay 900 to mallory');
   const state = ['--state', save('state', await done('channel', 'info', ...channel, '--state'))];
   const newLogKey = await logKeyOf(...state);

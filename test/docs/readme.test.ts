@@ -16,7 +16,6 @@ import { nodeCrypto } from '@cairn/platform';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
-import { until } from '../support/until.ts';
 import { checkout } from './checkout.ts';
 import { transcriptIn, withoutWhatChanges, wordsOf } from './transcript.ts';
 
@@ -42,13 +41,6 @@ describe("the README's transcript", () => {
     await cluster?.close();
   });
 
-  /** Otherwise, blocks in flight would show as "1 behind". */
-  const everybodyIsLevel = () =>
-    until('all orderers have the same height', async () => {
-      const heights = await cluster.metricOfAll('cairn_ledger_height{channel="mychannel"}');
-      return new Set(heights.values()).size === 1;
-    });
-
   test('has commands', () => {
     expect(steps.length).toBeGreaterThan(3);
   });
@@ -57,7 +49,8 @@ describe("the README's transcript", () => {
     timeout: 120_000,
   }, async () => {
     for (const { command, words, output } of steps) {
-      await everybodyIsLevel();
+      // Otherwise, blocks in flight would show as "1 behind".
+      await cluster.settled();
       const { stdout, stderr } = await cairnHere(words);
       expect(withoutWhatChanges(stdout + stderr), command).toBe(withoutWhatChanges(output));
     }
