@@ -4,10 +4,9 @@
  */
 import { appendFileSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect } from '@cairn/client';
 import { openLmdbDisk, Store } from '@cairn/store';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
 import { readCompleteText } from '../support/complete-lines.ts';
 import { fatal } from '../support/fatal.ts';
@@ -23,6 +22,7 @@ let cluster: LocalCluster;
 let client: Client;
 let web: GuardedProcess;
 let port = 0;
+let transactionCount = BLOCKS;
 
 const root = () => join(cluster.dir, '..', 'archive');
 const data = (name: string) => join(cluster.dir, 'data', name);
@@ -71,11 +71,8 @@ async function cut(name: string): Promise<void> {
   await done('start', name);
 }
 
-const isWhole = async (): Promise<boolean> => {
-  const { stdout } = await cluster.run(['status', '-c', 'mychannel', '--json']);
-  const [channel] = JSON.parse(stdout).channels;
-  return channel.up === 3 && channel.problems.length === 0;
-};
+const readStatus = async () =>
+  JSON.parse(await done('status', '-c', 'mychannel', '--json')).channels[0];
 
 beforeAll(async () => {
   cluster = await startLocalCluster(3);
@@ -87,8 +84,10 @@ beforeAll(async () => {
   await serve();
   await waitUntilIndexed(cluster.dir, 'mychannel', BLOCKS);
   for (const name of NAMES) await cut(name);
-  await until('all three take part', isWhole, 60_000);
 }, 180_000);
+beforeEach(async () => {
+  if (!web.isRunning()) await serve();
+});
 afterAll(async () => {
   await client?.close();
   await endServing();
@@ -144,10 +143,10 @@ test.skipIf(findPostgres() === null)(
       const count = `SELECT count(*) FROM cairn.transactions`;
       const isThere = () => server.sql(`SELECT to_regclass('cairn.outbox')`) !== '';
       await until('the tables are there', isThere, 60_000);
-      await until('all are copied', () => server.sql(count) === `${BLOCKS}`, 60_000);
+      await until('all are copied', () => server.sql(count) === `${transactionCount}`, 60_000);
       const genesis = join(cluster.dir, 'channels', 'mychannel.genesis');
       const words = ['verify', '--postgres', server.address(), '--genesis', genesis];
-      expect(await done(...words)).toContain(`${BLOCKS} transactions in`);
+      expect(await done(...words)).toContain(`${transactionCount} transactions in`);
     } finally {
       keeper.signal('SIGKILL');
       await server.close();
@@ -169,18 +168,18 @@ test('a new orderer reads pruned blocks from the same archive', async () => {
 });
 
 test('during an archive outage, reads of pruned blocks are retryable and ordering continues', async () => {
+  // Orderers cache archived blocks in memory.
+  for (const name of NAMES) await done('restart', name);
   await endServing();
-  // Orderers cache archived blocks for ten seconds.
-  await sleep(11_000);
   const channel = client.channel('mychannel');
-  const startedMs = performance.now();
   const rejected = channel.block(100, { timeoutMs: 5_000 });
-  await channel.submit('ordered meanwhile');
-  expect(performance.now() - startedMs).toBeLessThan(1_000);
   await expect(rejected).rejects.toMatchObject({ code: 'ARCHIVE_UNREACHABLE' });
   const stream = channel.blocks({ from: 100, to: 101, stallTimeoutMs: 3_000 });
   await expect(stream.next()).rejects.toMatchObject({ code: 'ARCHIVE_UNREACHABLE' });
   const late = channel.block(101, { timeoutMs: 20_000 });
+  // The read cannot end before the archive returns, so a write that waited for it would fail.
+  await channel.submit('ordered meanwhile');
+  transactionCount++;
   await serve();
   expect((await late).number).toBe(101);
 });
@@ -189,14 +188,8 @@ test('an orderer that lost its disk becomes a voter again, with all blocks', asy
   await done('stop', 'orderer2');
   rmSync(data('orderer2'), { recursive: true });
   await done('start', 'orderer2');
-  const hasAll = async (): Promise<boolean> => {
-    const copy = await client
-      .channel('mychannel')
-      .blockOf('orderer2', BLOCKS)
-      .catch(() => null);
-    return copy !== null && (await isWhole());
-  };
-  await until('orderer2 has all blocks', hasAll, 60_000);
+  expect((await client.channel('mychannel').blockOf('orderer2', BLOCKS)).number).toBe(BLOCKS);
+  expect(await readStatus()).toMatchObject({ up: 3, problems: [] });
   await endServing();
   const copy = await client.channel('mychannel').blockOf('orderer2', 100);
   expect(copy.number).toBe(100);

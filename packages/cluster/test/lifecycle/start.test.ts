@@ -1,5 +1,5 @@
 import { temporaryFolder } from '@cairn/test/support/folder';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { launch, stopProcess } from '../../src/directory/processes.ts';
 import { waitFor } from '../../src/lifecycle/start.ts';
@@ -45,14 +45,18 @@ test('a process that exits during startup is reported with its message and exit 
 
 test('a wait times out if the orderer gets no new block, even while the others keep ordering', async () => {
   const { clusterDir, ...one } = launched(STAYS);
-  const startMs = performance.now();
+  let nowMs = 0;
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
   // The orderer briefly stops responding, and then reports the same height as before.
   const heldAt = (ms: number): number => (ms < 300 ? 1 : ms < 600 ? 4_478 : ms < 700 ? 0 : 4_478);
-  const look = async () => ({ held: heldAt(performance.now() - startMs) });
+  const look = async () => {
+    nowMs += 100;
+    return { held: heldAt(nowMs) };
+  };
   await expect(waitFor(clusterDir, { ...one, timeoutMs: 500, look })).rejects.toThrow(
     'but not ready',
   );
-  const lastedMs = performance.now() - startMs;
-  expect(lastedMs).toBeGreaterThan(750);
-  expect(lastedMs).toBeLessThan(1_500);
+  // This is the first poll more than 500 ms after the last new block.
+  expect(nowMs).toBe(900);
 });
