@@ -5,9 +5,10 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 
 import { join } from 'node:path';
 import { decodeSeed, encodeKey, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { shellCommandsIn } from '../docs/shell-commands.ts';
+import { story } from '../docs/story.ts';
 import { cairnHere } from '../support/command.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { anyFreePorts, commandsIn } from './support.ts';
@@ -45,220 +46,223 @@ afterAll(async () => {
   await directory.remove();
 });
 
-describe('members', () => {
-  test('a new orderer is added and replaces another', async () => {
-    await done('submit', '-c', 'mychannel', 'before', '--id', 'before');
-    expect(await done('orderer', 'add', 'spare')).toMatch(
-      /spare is running.*cairn member add spare/s,
-    );
-    expect(await done('member', 'add', 'spare', '-c', 'mychannel')).toMatch(
-      /members of mychannel are orderer1, orderer2, orderer3, spare/,
-    );
-    expect(await statusNow()).toMatchObject({ voters: 4, up: 4, problems: [] });
+const step = story('an administrator changes a running cluster with every documented command');
 
-    expect(await done('orderer', 'add', 'orderer5')).toMatch(/orderer5 is running/);
-    const words = ['member', 'replace', 'orderer1,orderer2', 'orderer5', '-c', 'mychannel'];
-    expect((await here(...words)).stderr).toMatch(/same number of old and new orderers/);
-    await done('member', 'replace', 'orderer1', 'orderer5', '-c', 'mychannel');
-    // Every step is idempotent.
-    for (const words of [
-      ['replace', 'orderer1', 'orderer5'],
-      ['add', 'orderer5'],
-    ]) {
-      expect(await done('member', ...words, '-c', 'mychannel')).toMatch(/are already orderer2/);
-    }
-    expect(await here('member', 'replace', 'orderer2', 'spare', '-c', 'mychannel')).toMatchObject({
-      exitCode: 1,
-      stderr: expect.stringMatching(/spare is already a member of mychannel/),
-    });
-    await done('member', 'add', 'spare', '-c', 'mychannel', '--learner');
-    expect(await statusNow()).toMatchObject({ voters: 3 });
-    await done('member', 'add', 'spare', '-c', 'mychannel');
-    expect(await statusNow()).toMatchObject({ voters: 4 });
-    const removal = ['member', 'remove', 'spare', '-c', 'mychannel'];
-    expect(await done(...removal, '--dry-run')).toMatch(/would be/);
-    await done(...removal);
-    const file = join(directory.path, 'addition.yaml');
-    expect(await done('member', 'add', 'spare', '-c', 'mychannel', '--out', file)).toMatch(
-      /Wrote the change/,
-    );
-    const everywhere = ['member', 'replace', 'orderer2', 'spare', '--all', '--dry-run'];
-    expect(await done(...everywhere)).toMatch(/members of mychannel would be .*spare/);
-    const status = await statusNow();
-    expect(status).toMatchObject({ voters: 3, up: 3, problems: [] });
-    expect(status.members.map(({ name }: { name: string }) => name).sort()).toEqual([
-      'orderer2',
-      'orderer3',
-      'orderer5',
-    ]);
-    const again = await done('submit', '-c', 'mychannel', 'before', '--id', 'before', '--json');
-    expect(JSON.parse(again)).toMatchObject({ block: 1, duplicate: true });
-    await done('verify', '-c', 'mychannel');
+step('a new orderer is added and replaces another', async () => {
+  await done('submit', '-c', 'mychannel', 'before', '--id', 'before');
+  expect(await done('orderer', 'add', 'spare')).toMatch(
+    /spare is running.*cairn member add spare/s,
+  );
+  expect(await done('member', 'add', 'spare', '-c', 'mychannel')).toMatch(
+    /members of mychannel are orderer1, orderer2, orderer3, spare/,
+  );
+  expect(await statusNow()).toMatchObject({ voters: 4, up: 4, problems: [] });
 
-    const [proof, genesis] = ['before.tlog-proof', 'genesis'].map((name) =>
-      join(directory.path, name),
-    ) as [string, string];
-    await done('prove', 'before', '-c', 'mychannel', '--out', proof);
-    await done('fetch', '0', '-c', 'mychannel', '--out', genesis);
-    const found = await done('verify', '--proof', proof, '--genesis', genesis, '--json');
-    expect(JSON.parse(found)).toMatchObject({ id: 'before', block: 1, valid: true });
-  }, 120_000);
+  expect(await done('orderer', 'add', 'orderer5')).toMatch(/orderer5 is running/);
+  const words = ['member', 'replace', 'orderer1,orderer2', 'orderer5', '-c', 'mychannel'];
+  expect((await here(...words)).stderr).toMatch(/same number of old and new orderers/);
+  await done('member', 'replace', 'orderer1', 'orderer5', '-c', 'mychannel');
+  // Every step is idempotent.
+  for (const words of [
+    ['replace', 'orderer1', 'orderer5'],
+    ['add', 'orderer5'],
+  ]) {
+    expect(await done('member', ...words, '-c', 'mychannel')).toMatch(/are already orderer2/);
+  }
+  expect(await here('member', 'replace', 'orderer2', 'spare', '-c', 'mychannel')).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringMatching(/spare is already a member of mychannel/),
+  });
+  await done('member', 'add', 'spare', '-c', 'mychannel', '--learner');
+  expect(await statusNow()).toMatchObject({ voters: 3 });
+  await done('member', 'add', 'spare', '-c', 'mychannel');
+  expect(await statusNow()).toMatchObject({ voters: 4 });
+  const removal = ['member', 'remove', 'spare', '-c', 'mychannel'];
+  expect(await done(...removal, '--dry-run')).toMatch(/would be/);
+  await done(...removal);
+  const file = join(directory.path, 'addition.yaml');
+  expect(await done('member', 'add', 'spare', '-c', 'mychannel', '--out', file)).toMatch(
+    /Wrote the change/,
+  );
+  const everywhere = ['member', 'replace', 'orderer2', 'spare', '--all', '--dry-run'];
+  expect(await done(...everywhere)).toMatch(/members of mychannel would be .*spare/);
+  const status = await statusNow();
+  expect(status).toMatchObject({ voters: 3, up: 3, problems: [] });
+  expect(status.members.map(({ name }: { name: string }) => name).sort()).toEqual([
+    'orderer2',
+    'orderer3',
+    'orderer5',
+  ]);
+  const again = await done('submit', '-c', 'mychannel', 'before', '--id', 'before', '--json');
+  expect(JSON.parse(again)).toMatchObject({ block: 1, duplicate: true });
+  await done('verify', '-c', 'mychannel');
 
-  test('leadership moves to the requested member', async () => {
-    const { leader, members } = await statusNow();
-    const next = members.find(({ name }: { name: string }) => name !== leader).name;
-    expect(await done('member', 'transfer-leader', next, '-c', 'mychannel')).toContain(
-      `${next} leads mychannel`,
-    );
-    expect((await statusNow()).leader).toBe(next);
-    const tried = await here('member', 'transfer-leader', next, '-c', 'mychannel', '--dry-run');
-    expect(tried).toMatchObject({
-      exitCode: 2,
-      stderr: expect.stringMatching(/does not support --dry-run/),
-    });
-    const rejected = await here('member', 'transfer-leader', 'spare', '-c', 'mychannel');
-    expect(rejected).toMatchObject({
-      exitCode: 1,
-      stderr: expect.stringMatching(/is not a voter/),
-    });
-  }, 30_000);
+  const [proof, genesis] = ['before.tlog-proof', 'genesis'].map((name) =>
+    join(directory.path, name),
+  ) as [string, string];
+  await done('prove', 'before', '-c', 'mychannel', '--out', proof);
+  await done('fetch', '0', '-c', 'mychannel', '--out', genesis);
+  const found = await done('verify', '--proof', proof, '--genesis', genesis, '--json');
+  expect(JSON.parse(found)).toMatchObject({ id: 'before', block: 1, valid: true });
+});
 
-  test.each([
+step('leadership moves to the requested member', async () => {
+  const { leader, members } = await statusNow();
+  const next = members.find(({ name }: { name: string }) => name !== leader).name;
+  expect(await done('member', 'transfer-leader', next, '-c', 'mychannel')).toContain(
+    `${next} leads mychannel`,
+  );
+  expect((await statusNow()).leader).toBe(next);
+  const tried = await here('member', 'transfer-leader', next, '-c', 'mychannel', '--dry-run');
+  expect(tried).toMatchObject({
+    exitCode: 2,
+    stderr: expect.stringMatching(/does not support --dry-run/),
+  });
+  const rejected = await here('member', 'transfer-leader', 'spare', '-c', 'mychannel');
+  expect(rejected).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringMatching(/is not a voter/),
+  });
+});
+
+step('a mistaken name is rejected with a short message', async () => {
+  const mistakes = [
     [['add', 'nobody'], 4, /nobody (does not answer|did not respond)/],
     [['remove', 'nobody'], 3, /nobody is not a member of mychannel; its members are orderer2/],
     [['add'], 2, /requires an orderer name/],
     [['add', 'Bad_Name'], 2, /must be lower-case letters/],
-  ])('%j is rejected with a short message', async (words, exitCode, sentence) => {
+  ] as const;
+  for (const [words, exitCode, sentence] of mistakes) {
     const rejected = await here('member', ...words, '-c', 'mychannel', '--timeout-ms', '1000');
     expect(rejected).toMatchObject({ exitCode, stderr: expect.stringMatching(sentence) });
     expect(rejected.stderr.trim().split('\n')).toHaveLength(1);
-  });
+  }
 });
 
-test('changes can be restricted to listed administrators, and an administrator can be removed', async () => {
-  const own = publicKeyOf(join(dir, 'keys', 'admin.signing.nk'));
-  const channel = ['-c', 'mychannel'];
-  const spareSeed = join(dir, 'keys', 'admin.spare.signing.nk');
-  const list = await done('admin', 'list', ...channel);
-  expect(list).toMatch(/needs 1 of these 2 signatures/);
-  expect(list).toContain(`${own}  (yours)`);
-  const file = join(directory.path, 'administrators.yaml');
-  const other = publicKeyOf(join(dir, 'keys', 'orderer1.signing.nk'));
-  const both = [`${own},${other}`, ...channel, '--required', '2'];
-  expect(await done('admin', 'add', ...both, '--out', file)).toMatch(/Wrote the change/);
-  await done('channel', 'freeze', ...channel);
-  await done('channel', 'unfreeze', ...channel, '--sign-with', spareSeed);
-  // A login alone is not enough.
-  const stranger = join(dir, 'keys', 'client.signing.nk');
-  expect(await here('channel', 'freeze', ...channel, '--sign-with', stranger)).toMatchObject({
+step(
+  'changes can be restricted to listed administrators, and an administrator can be removed',
+  async () => {
+    const own = publicKeyOf(join(dir, 'keys', 'admin.signing.nk'));
+    const channel = ['-c', 'mychannel'];
+    const spareSeed = join(dir, 'keys', 'admin.spare.signing.nk');
+    const list = await done('admin', 'list', ...channel);
+    expect(list).toMatch(/needs 1 of these 2 signatures/);
+    expect(list).toContain(`${own}  (yours)`);
+    const file = join(directory.path, 'administrators.yaml');
+    const other = publicKeyOf(join(dir, 'keys', 'orderer1.signing.nk'));
+    const both = [`${own},${other}`, ...channel, '--required', '2'];
+    expect(await done('admin', 'add', ...both, '--out', file)).toMatch(/Wrote the change/);
+    await done('channel', 'freeze', ...channel);
+    await done('channel', 'unfreeze', ...channel, '--sign-with', spareSeed);
+    // A login alone is not enough.
+    const stranger = join(dir, 'keys', 'client.signing.nk');
+    expect(await here('channel', 'freeze', ...channel, '--sign-with', stranger)).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringMatching(/dministrators must sign the change/),
+    });
+    expect(await done('admin', 'remove', publicKeyOf(spareSeed), ...channel)).toMatch(
+      /needs 1 of these 1 signatures/,
+    );
+    const seeds = `${join(dir, 'keys', 'admin.signing.nk')},${spareSeed}`;
+    expect(
+      await done('admin', 'add', publicKeyOf(spareSeed), ...channel, '--sign-with', seeds),
+    ).toMatch(/needs 1 of these 2 signatures/);
+    await done('admin', 'remove', publicKeyOf(spareSeed), ...channel);
+    expect(await here('admin', 'add', 'U123', ...channel)).toMatchObject({ exitCode: 2 });
+    expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
+    expect(await done('admin', 'add', own, ...channel)).toContain(`${own}  (yours)`);
+    expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
+    // Repeating the latest change succeeds, but any other key that is not listed is a mistake.
+    expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
+    expect(await here('admin', 'remove', other, ...channel)).toMatchObject({ exitCode: 3 });
+  },
+);
+
+step('a removed orderer deletes its blocks only on request', async () => {
+  const member = ['member', 'leave', 'orderer2', '-c', 'mychannel', '--timeout-ms', '1000'];
+  const rejected = await here(...member);
+  expect(rejected).toMatchObject({
     exitCode: 1,
-    stderr: expect.stringMatching(/dministrators must sign the change/),
+    stderr: expect.stringMatching(/is a member of/),
   });
-  expect(await done('admin', 'remove', publicKeyOf(spareSeed), ...channel)).toMatch(
-    /needs 1 of these 1 signatures/,
+  expect(await here(...member, '--dry-run')).toMatchObject({
+    exitCode: 1,
+    stderr: rejected.stderr,
+  });
+  expect(await here('member', 'leave', 'orderer1', '-c', 'mychannl')).toMatchObject({
+    exitCode: 3,
+    stderr: expect.stringMatching(/has a channel named mychannl|serves a channel named mychannl/),
+  });
+  expect(await here('member', 'leave', 'spare', '-c', 'audit')).toMatchObject({
+    exitCode: 3,
+    stderr: expect.stringMatching(/spare has no blocks of channel audit/),
+  });
+  // orderer1 was replaced in an earlier step.
+  const words = ['member', 'leave', 'orderer1', '-c', 'mychannel', '--dry-run'];
+  expect(await done(...words)).toMatch(/would delete mychannel/);
+  const verified = await done('verify', '-c', 'mychannel');
+  expect(verified).toMatch(/orderer1: \d+ blocks, removed since$/m);
+  expect(verified).toMatch(/verified from the bytes, the same on every orderer that has them\.$/m);
+  expect(await done('member', 'leave', 'orderer1', '-c', 'mychannel')).toMatch(
+    /has deleted mychannel/,
   );
-  const seeds = `${join(dir, 'keys', 'admin.signing.nk')},${spareSeed}`;
-  expect(
-    await done('admin', 'add', publicKeyOf(spareSeed), ...channel, '--sign-with', seeds),
-  ).toMatch(/needs 1 of these 2 signatures/);
-  await done('admin', 'remove', publicKeyOf(spareSeed), ...channel);
-  expect(await here('admin', 'add', 'U123', ...channel)).toMatchObject({ exitCode: 2 });
-  expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
-  expect(await done('admin', 'add', own, ...channel)).toContain(`${own}  (yours)`);
-  expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
-  // Repeating the latest change succeeds, but any other key that is not listed is a mistake.
-  expect(await done('admin', 'remove', own, ...channel)).toMatch(/Every administrator/);
-  expect(await here('admin', 'remove', other, ...channel)).toMatchObject({ exitCode: 3 });
-}, 60_000);
-
-describe('a removed orderer', () => {
-  test('deletes its blocks only on request', async () => {
-    const member = ['member', 'leave', 'orderer2', '-c', 'mychannel', '--timeout-ms', '1000'];
-    const rejected = await here(...member);
-    expect(rejected).toMatchObject({
-      exitCode: 1,
-      stderr: expect.stringMatching(/is a member of/),
-    });
-    expect(await here(...member, '--dry-run')).toMatchObject({
-      exitCode: 1,
-      stderr: rejected.stderr,
-    });
-    expect(await here('member', 'leave', 'orderer1', '-c', 'mychannl')).toMatchObject({
-      exitCode: 3,
-      stderr: expect.stringMatching(/has a channel named mychannl|serves a channel named mychannl/),
-    });
-    expect(await here('member', 'leave', 'spare', '-c', 'audit')).toMatchObject({
-      exitCode: 3,
-      stderr: expect.stringMatching(/spare has no blocks of channel audit/),
-    });
-    // orderer1 was replaced in an earlier test.
-    const words = ['member', 'leave', 'orderer1', '-c', 'mychannel', '--dry-run'];
-    expect(await done(...words)).toMatch(/would delete mychannel/);
-    const verified = await done('verify', '-c', 'mychannel');
-    expect(verified).toMatch(/orderer1: \d+ blocks, removed since$/m);
-    expect(verified).toMatch(
-      /verified from the bytes, the same on every orderer that has them\.$/m,
-    );
-    expect(await done('member', 'leave', 'orderer1', '-c', 'mychannel')).toMatch(
-      /has deleted mychannel/,
-    );
-    // Deleting the channel also deleted the orderer's record of its votes, so the orderer rejoins
-    // as a new Raft node.
-    await done('member', 'add', 'orderer1', '-c', 'mychannel');
-    expect(await statusNow()).toMatchObject({ voters: 4, up: 4, problems: [] });
-    await done('member', 'remove', 'orderer1', '-c', 'mychannel');
-  }, 60_000);
+  // Deleting the channel also deleted the orderer's record of its votes, so the orderer rejoins
+  // as a new Raft node.
+  await done('member', 'add', 'orderer1', '-c', 'mychannel');
+  expect(await statusNow()).toMatchObject({ voters: 4, up: 4, problems: [] });
+  await done('member', 'remove', 'orderer1', '-c', 'mychannel');
 });
 
-describe('settings', () => {
-  test('are shown, edited, compared and applied', async () => {
-    const file = join(directory.path, 'change.yaml');
-    const set = ['channel', 'config', 'set', 'batch.maxTransactions=500', '-c', 'mychannel'];
-    expect(await done(...set)).toMatch(/batch\.maxTransactions: \d+ -> 500/);
-    expect(await done(...set)).toMatch(/nothing was changed/);
-    const text = await done('channel', 'config', 'show', '-c', 'mychannel');
-    writeFileSync(file, text);
-    expect(await done('channel', 'config', 'diff', '-f', file)).toBe('No differences.\n');
-    expect(await done('channel', 'config', 'apply', '-f', file)).toMatch(/nothing was changed/);
-    writeFileSync(file, text.replace(/timeoutMs: \d+/, 'timeoutMs: 42'));
-    const line = /batch\.timeoutMs: \d+ -> 42/;
-    expect(await done('channel', 'config', 'diff', '-f', file)).toMatch(line);
-    const dryRun = await done('channel', 'config', 'apply', '-f', file, '--dry-run');
-    expect(dryRun).toMatch(/would be accepted/);
-    // This channel requires no signature, but an extra one is harmless.
-    expect(await done('channel', 'config', 'sign', '-f', file)).toMatch(/has 1 signature\.$/m);
-    expect(await done('channel', 'config', 'apply', '-f', file)).toMatch(line);
-    expect(await done('channel', 'info', '-c', 'mychannel')).toMatch(/after 42 ms/);
-    // A second change that is based on the old settings is now outdated.
-    writeFileSync(file, text);
-    const stale = await here('channel', 'config', 'apply', '-f', file);
-    expect(stale).toMatchObject({
-      exitCode: 1,
-      stderr: expect.stringMatching(/have been modified since/),
-    });
-  }, 60_000);
-
-  test('a frozen channel serves its blocks but accepts no transactions', async () => {
-    expect(await done('channel', 'freeze', '-c', 'mychannel')).toMatch(/frozen: false -> true/);
-    expect(await done('channel', 'freeze', '-c', 'mychannel')).toMatch(/nothing was changed/);
-    const words = ['submit', '-c', 'mychannel', 'x', '--timeout-ms', '500'];
-    expect(await here(...words)).toMatchObject({
-      exitCode: 4,
-      stderr: expect.stringMatching(/frozen/),
-    });
-    await done('fetch', 'newest', '-c', 'mychannel');
-    await done('channel', 'unfreeze', '-c', 'mychannel');
-    await done(...words);
-  }, 60_000);
-
-  test('the list includes every channel', async () => {
-    expect(await done('channel', 'list')).toMatch(
-      /mychannel +orderer\d +\d+ +orderer2, orderer3, orderer5/,
-    );
-    expect(readFileSync(join(dir, 'cluster.json'), 'utf8')).toContain('orderer5');
+step('settings are shown, edited, compared and applied', async () => {
+  const file = join(directory.path, 'change.yaml');
+  const set = ['channel', 'config', 'set', 'batch.maxTransactions=500', '-c', 'mychannel'];
+  expect(await done(...set)).toMatch(/batch\.maxTransactions: \d+ -> 500/);
+  expect(await done(...set)).toMatch(/nothing was changed/);
+  const text = await done('channel', 'config', 'show', '-c', 'mychannel');
+  writeFileSync(file, text);
+  expect(await done('channel', 'config', 'diff', '-f', file)).toBe('No differences.\n');
+  expect(await done('channel', 'config', 'apply', '-f', file)).toMatch(/nothing was changed/);
+  writeFileSync(file, text.replace(/timeoutMs: \d+/, 'timeoutMs: 42'));
+  const line = /batch\.timeoutMs: \d+ -> 42/;
+  expect(await done('channel', 'config', 'diff', '-f', file)).toMatch(line);
+  const dryRun = await done('channel', 'config', 'apply', '-f', file, '--dry-run');
+  expect(dryRun).toMatch(/would be accepted/);
+  // This channel requires no signature, but an extra one is harmless.
+  expect(await done('channel', 'config', 'sign', '-f', file)).toMatch(/has 1 signature\.$/m);
+  expect(await done('channel', 'config', 'apply', '-f', file)).toMatch(line);
+  expect(await done('channel', 'info', '-c', 'mychannel')).toMatch(/after 42 ms/);
+  // A second change that is based on the old settings is now outdated.
+  writeFileSync(file, text);
+  const stale = await here('channel', 'config', 'apply', '-f', file);
+  expect(stale).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringMatching(/have been modified since/),
   });
+});
 
-  test('can be changed in an editor, and need signatures after a policy is set', async () => {
+step('a frozen channel serves its blocks but accepts no transactions', async () => {
+  expect(await done('channel', 'freeze', '-c', 'mychannel')).toMatch(/frozen: false -> true/);
+  expect(await done('channel', 'freeze', '-c', 'mychannel')).toMatch(/nothing was changed/);
+  const words = ['submit', '-c', 'mychannel', 'x', '--timeout-ms', '500'];
+  expect(await here(...words)).toMatchObject({
+    exitCode: 4,
+    stderr: expect.stringMatching(/frozen/),
+  });
+  await done('fetch', 'newest', '-c', 'mychannel');
+  await done('channel', 'unfreeze', '-c', 'mychannel');
+  await done(...words);
+});
+
+step('the list includes every channel', async () => {
+  expect(await done('channel', 'list')).toMatch(
+    /mychannel +orderer\d +\d+ +orderer2, orderer3, orderer5/,
+  );
+  expect(readFileSync(join(dir, 'cluster.json'), 'utf8')).toContain('orderer5');
+});
+
+step(
+  'settings can be changed in an editor, and need signatures after a policy is set',
+  async () => {
     const editor = join(directory.path, 'editor.sh');
     const edit = async (expression: string) => {
       writeFileSync(editor, `#!/bin/sh\nsed -i "${expression}" "$1"\n`, { mode: 0o755 });
@@ -308,21 +312,22 @@ describe('settings', () => {
     });
     writeFileSync(elsewhere, signed);
     expect(await done('channel', 'config', 'apply', '-f', elsewhere)).toMatch(/43 -> 44/);
-    // Later tests change the channel with one key.
+    // Later steps change the channel with one key.
     const words = ['admin', 'remove', keys.replace(' ', ''), '-c', 'mychannel', '--out', file];
     await done(...words, '--sign-with', others);
     await done('channel', 'config', 'sign', '-f', file);
     await done('channel', 'config', 'apply', '-f', file);
-  }, 60_000);
-});
+  },
+);
 
-describe('an orderer', () => {
-  test('can be removed from the cluster when no channel uses it, and the cluster restarts with the same members', async () => {
+step(
+  'an orderer can be removed from the cluster when no channel uses it, and the cluster restarts with the same members',
+  async () => {
     expect(await here('orderer', 'remove', 'orderer5')).toMatchObject({
       exitCode: 1,
       stderr: expect.stringContaining('cairn member remove orderer5 -c mychannel'),
     });
-    // This orderer created the channel and was replaced in an earlier test, but is still a member
+    // This orderer created the channel and was replaced in an earlier step, but is still a member
     // of "audit".
     expect(await here('orderer', 'remove', 'orderer1')).toMatchObject({
       exitCode: 1,
@@ -350,14 +355,14 @@ describe('an orderer', () => {
       ['orderer2', 'orderer3', 'orderer5', 'spare'].map((name) => [name, true]),
     );
     await done('channel', 'create', '-f', join(dir, 'channels'));
-  }, 90_000);
-});
+  },
+);
 
-describe('channels whose definitions list no members', () => {
-  const definitions = join(directory.path, 'many');
-  const create = ['channel', 'create', '-f', definitions];
-
-  test('are placed on the orderers with the fewest channels, and stay there', async () => {
+step(
+  'channels whose definitions list no members are placed on the orderers with the fewest channels, and stay there',
+  async () => {
+    const definitions = join(directory.path, 'many');
+    const create = ['channel', 'create', '-f', definitions];
     mkdirSync(definitions);
     const names = Array.from({ length: 10 }, (_, at) => `many-${at}`);
     for (const name of names) writeFileSync(join(definitions, `${name}.yaml`), `channel: ${name}`);
@@ -376,40 +381,39 @@ describe('channels whose definitions list no members', () => {
     expect(members).toHaveLength(30);
     const again = await done(...create, '--replicas', '3', '--json');
     expect(again).toBe(first.replaceAll('"founded"', '"existed"'));
-  }, 120_000);
-});
+  },
+);
 
-test('recover reports that a channel with a leader and a majority needs no recovery, without prompting for confirmation', async () => {
-  expect(await here('recover', '-c', 'mychannel')).toMatchObject({
-    exitCode: 1,
-    stderr: expect.stringMatching(/leads mychannel and .*, so it needs no recovery\.\n$/),
+step(
+  'recover reports that a channel with a leader and a majority needs no recovery, without prompting for confirmation',
+  async () => {
+    expect(await here('recover', '-c', 'mychannel')).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringMatching(/leads mychannel and .*, so it needs no recovery\.\n$/),
+    });
+  },
+);
+
+step('a drained orderer leads no channel until it is undrained', async () => {
+  const leadersNow = async () => {
+    const { channels } = JSON.parse(await done('status', '--json'));
+    return channels.map(({ leader }: { leader: string }) => leader);
+  };
+  const [name] = await leadersNow();
+  expect(await done('drain', name)).toMatch(/is drained: it leads no channel/);
+  expect(await leadersNow()).not.toContain(name);
+  expect((await here('status')).stdout).toContain(`drained: ${name}`);
+  await done('undrain', name);
+  expect((await here('status')).stdout).not.toContain('drained');
+  expect(await here('drain', 'nobody')).toMatchObject({
+    exitCode: 4,
+    stderr: expect.stringMatching(/nobody (does not answer|did not respond)/),
   });
 });
 
-describe('a drained orderer', () => {
-  test('leads no channel until it is undrained', async () => {
-    const leadersNow = async () => {
-      // An election may be in progress, in which case status exits with an error.
-      const { channels } = JSON.parse((await here('status', '--json')).stdout);
-      return channels.map(({ leader }: { leader: string }) => leader);
-    };
-    const [name] = await leadersNow();
-    expect(await done('drain', name)).toMatch(/is drained: it leads no channel/);
-    expect(await leadersNow()).not.toContain(name);
-    expect((await here('status')).stdout).toContain(`drained: ${name}`);
-    await done('undrain', name);
-    expect((await here('status')).stdout).not.toContain('drained');
-    expect(await here('drain', 'nobody')).toMatchObject({
-      exitCode: 4,
-      stderr: expect.stringMatching(/nobody (does not answer|did not respond)/),
-    });
-  }, 60_000);
-});
-
-describe('a channel', () => {
-  const create = ['channel', 'create', '-f', join(directory.path, 'brief.yaml')];
-
-  test('that already exists is unchanged, and differences from its definition are reported', async () => {
+step(
+  'a channel that already exists is unchanged, and differences from its definition are reported',
+  async () => {
     const file = join(directory.path, 'terms.yaml');
     const create = ['channel', 'create', '-f', file];
     writeFileSync(file, 'channel: terms\nmembers: [orderer2, orderer3, orderer5]\n');
@@ -430,60 +434,64 @@ describe('a channel', () => {
         /A different channel named terms.*orderer2, orderer3, orderer5/,
       ),
     });
-  }, 30_000);
+  },
+);
 
-  test('can be removed permanently, which frees its name', async () => {
-    writeFileSync(join(directory.path, 'brief.yaml'), 'channel: brief\n');
-    const elsewhere = ['--members', 'orderer2,orderer3,spare', '--nkey'];
-    await done(...create, ...elsewhere, join(dir, 'keys', 'admin.nk'));
-    await done('submit', '-c', 'brief', 'x');
-    const remove = ['channel', 'remove', '-c', 'brief'];
-    expect(await here(...remove)).toMatchObject({
-      exitCode: 2,
-      stderr: expect.stringMatching(/2 blocks of brief will be deleted on .* Add --yes/),
-    });
-    expect(await done(...remove, '--dry-run')).toMatch(/would be removed/);
+step('a channel can be removed permanently, which frees its name', async () => {
+  const create = ['channel', 'create', '-f', join(directory.path, 'brief.yaml')];
+  writeFileSync(join(directory.path, 'brief.yaml'), 'channel: brief\n');
+  const elsewhere = ['--members', 'orderer2,orderer3,spare', '--nkey'];
+  await done(...create, ...elsewhere, join(dir, 'keys', 'admin.nk'));
+  await done('submit', '-c', 'brief', 'x');
+  const remove = ['channel', 'remove', '-c', 'brief'];
+  expect(await here(...remove)).toMatchObject({
+    exitCode: 2,
+    stderr: expect.stringMatching(/2 blocks of brief will be deleted on .* Add --yes/),
+  });
+  expect(await done(...remove, '--dry-run')).toMatch(/would be removed/);
 
-    const { orderers } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
-    const { name } = orderers[1];
-    await done('stop', name, '--force');
-    const waiting = await here(...remove, '--yes', '--timeout-ms', '2000');
-    expect(waiting).toMatchObject({
-      exitCode: 4,
-      stderr: expect.stringMatching(new RegExp(`${name} does not know about the removal yet`)),
-    });
-    expect(await here('submit', '-c', 'brief', 'y')).toMatchObject({
-      exitCode: 1,
-      stderr: expect.stringMatching(/removed/),
-    });
-    await done('fetch', '1', '-c', 'brief');
-    await done('start', name);
-    expect(await done(...remove)).toMatch(/brief is removed; .* deleted its blocks/);
-    expect(await done(...remove)).toMatch(/brief is removed/);
-    await done(...create, '--skip-removed');
-    expect(await done('channel', 'list')).not.toContain('brief');
+  const { orderers } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
+  const { name } = orderers[1];
+  await done('stop', name, '--force');
+  const waiting = await here(...remove, '--yes', '--timeout-ms', '2000');
+  expect(waiting).toMatchObject({
+    exitCode: 4,
+    stderr: expect.stringMatching(new RegExp(`${name} does not know about the removal yet`)),
+  });
+  expect(await here('submit', '-c', 'brief', 'y')).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringMatching(/removed/),
+  });
+  await done('fetch', '1', '-c', 'brief');
+  await done('start', name);
+  expect(await done(...remove)).toMatch(/brief is removed; .* deleted its blocks/);
+  expect(await done(...remove)).toMatch(/brief is removed/);
+  await done(...create, '--skip-removed');
+  expect(await done('channel', 'list')).not.toContain('brief');
 
-    await done(...create);
-    expect(JSON.parse(await done('submit', '-c', 'brief', 'z', '--json'))).toMatchObject({
-      block: 1,
-    });
-    await done(...remove, '--yes');
-  }, 120_000);
+  await done(...create);
+  expect(JSON.parse(await done('submit', '-c', 'brief', 'z', '--json'))).toMatchObject({
+    block: 1,
+  });
+  await done(...remove, '--yes');
+});
 
-  test('that was removed does not return when the cluster restarts', async () => {
-    await done('down');
-    const directoryOfAll = join(directory.path, 'definitions');
-    mkdirSync(directoryOfAll);
-    for (const name of ['mychannel', 'brief']) {
-      writeFileSync(join(directoryOfAll, `${name}.yaml`), `channel: ${name}\n`);
-    }
-    const up = await cairnHere(['up', '--detach', '--dir', dir, '--channels-dir', directoryOfAll]);
-    expect(up.exitCode, up.stderr).toBe(0);
-    expect(up.stdout + up.stderr).not.toContain('brief');
-    expect(await done('channel', 'list')).not.toContain('brief');
-  }, 60_000);
+step('a channel that was removed does not return when the cluster restarts', async () => {
+  await done('down');
+  const directoryOfAll = join(directory.path, 'definitions');
+  mkdirSync(directoryOfAll);
+  for (const name of ['mychannel', 'brief']) {
+    writeFileSync(join(directoryOfAll, `${name}.yaml`), `channel: ${name}\n`);
+  }
+  const up = await cairnHere(['up', '--detach', '--dir', dir, '--channels-dir', directoryOfAll]);
+  expect(up.exitCode, up.stderr).toBe(0);
+  expect(up.stdout + up.stderr).not.toContain('brief');
+  expect(await done('channel', 'list')).not.toContain('brief');
+});
 
-  test('that is created by "up" while other orderers are running is also checked by doctor', async () => {
+step(
+  'a channel that is created by "up" while other orderers are running is also checked by doctor',
+  async () => {
     const later = join(directory.path, 'later');
     mkdirSync(later);
     writeFileSync(join(later, 'later.yaml'), 'channel: later\nmembers: [orderer2]\n');
@@ -495,25 +503,28 @@ describe('a channel', () => {
       expect.objectContaining({ check: 'channel', subject: 'later' }),
     );
     await done('channel', 'remove', '-c', 'later', '--yes');
-  }, 60_000);
-});
+  },
+);
 
-test('an orderer rotates its key while its channels keep ordering, and keeps its blocks', async () => {
-  const { orderers } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
-  const [{ name }] = orderers;
-  const keyNow = () => publicKeyOf(join(dir, 'keys', `${name}.signing.nk`));
-  const before = keyNow();
-  const submissions = ['submit', '-c', 'mychannel', '--id'];
-  const rotation = done('orderer', 'rotate-key', name);
-  for (let at = 0; at < 10; at++) await done(...submissions, `rotation-${at}`, 'x');
-  expect(await rotation).toContain(keyNow());
-  expect(keyNow()).not.toBe(before);
-  expect(await statusNow()).toMatchObject({ problems: [] });
-  expect(await done('verify', '-c', 'mychannel')).toMatch(/✓/);
-  expect(await here('up', '--detach')).toMatchObject({ exitCode: 0 });
-}, 90_000);
+step(
+  'an orderer rotates its key while its channels keep ordering, and keeps its blocks',
+  async () => {
+    const { orderers } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
+    const [{ name }] = orderers;
+    const keyNow = () => publicKeyOf(join(dir, 'keys', `${name}.signing.nk`));
+    const before = keyNow();
+    const submissions = ['submit', '-c', 'mychannel', '--id'];
+    const rotation = done('orderer', 'rotate-key', name);
+    for (let at = 0; at < 10; at++) await done(...submissions, `rotation-${at}`, 'x');
+    expect(await rotation).toContain(keyNow());
+    expect(keyNow()).not.toBe(before);
+    expect(await statusNow()).toMatchObject({ problems: [] });
+    expect(await done('verify', '-c', 'mychannel')).toMatch(/✓/);
+    expect(await here('up', '--detach')).toMatchObject({ exitCode: 0 });
+  },
+);
 
-test('this file runs every documented command that changes a channel', () => {
+step('the steps have run every documented command that changes a channel', () => {
   const pages = [
     'operations/maintain.md',
     'getting-started.md',

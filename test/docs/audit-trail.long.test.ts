@@ -1,7 +1,7 @@
-/** Runs docs/guides/audit-trail.md and its programs as written, and adds outages. The tests run in order. */
+/** Runs docs/guides/audit-trail.md and its programs as written, and adds outages. */
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, test as anyTest, beforeAll, expect, vi } from 'vitest';
+import { afterAll, beforeAll, expect, vi } from 'vitest';
 import { commandsIn } from '../cli/support.ts';
 import { environmentWithoutSettings } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
@@ -9,10 +9,9 @@ import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts
 import { findPostgres, type PostgresServer, startPostgres } from '../support/postgres-server.ts';
 import { until } from '../support/until.ts';
 import { checkout } from './checkout.ts';
+import { story } from './story.ts';
 
-vi.setConfig({ testTimeout: 240_000, hookTimeout: 240_000 });
-
-const test = anyTest.skipIf(findPostgres() === null);
+vi.setConfig({ hookTimeout: 240_000 });
 
 const page = readFileSync(join(checkout, 'docs/guides/audit-trail.md'), 'utf8');
 const steps = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text = '']) => text);
@@ -99,7 +98,11 @@ afterAll(async () => {
   await postgres?.close();
 });
 
-test("a tenant's channel has the spare key, and accepts only the service's events", async () => {
+const step = story('the guide works from the first signup to the audit, through outages', {
+  skip: findPostgres() === null,
+});
+
+step("a tenant's channel has the spare key, and accepts only the service's events", async () => {
   await run(nextStep('signup acme'));
   await run(nextStep('event-1'));
   const spareKey = readFileSync(pathOf('.cairn/keys/admin.spare.pub'), 'utf8').trim();
@@ -108,7 +111,7 @@ test("a tenant's channel has the spare key, and accepts only the service's event
   expect(await fail('node app.js record acm a b c d')).toContain('Unknown tenant: acm');
 });
 
-test('a repeated signup saves the same channel id, even if the first did not save it', async () => {
+step('a repeated signup saves the same channel id, even if the first did not save it', async () => {
   const saved = postgres.sql('SELECT * FROM tenants');
   await run('node app.js signup acme');
   postgres.sql('DELETE FROM tenants');
@@ -116,17 +119,17 @@ test('a repeated signup saves the same channel id, even if the first did not sav
   expect(postgres.sql('SELECT * FROM tenants')).toBe(saved);
 });
 
-test('the unit tests pass', async () => {
+step('the unit tests pass', async () => {
   expect(await run(nextStep('node --test'))).toMatch(/ pass 2\n/);
 });
 
-test('events are projected', async () => {
+step('events are projected', async () => {
   projection = await start(`exec ${nextStep('project')}`);
   await untilProjected('acme', 1);
   expect(await readHealth()).toBe('200 {}');
 });
 
-test('the projection reports a lost database connection, and exits for a restart', async () => {
+step('the projection reports a lost database connection, and exits for a restart', async () => {
   postgres.sql(`SELECT pg_terminate_backend(pid) FROM pg_stat_activity
     WHERE backend_type = 'client backend' AND pid <> pg_backend_pid()`);
   expect(await projection.ended).toBe(1);
@@ -134,7 +137,7 @@ test('the projection reports a lost database connection, and exits for a restart
   projection = await start('exec node app.js project');
 });
 
-test('a signup names a stopped member, while recording continues', async () => {
+step('a signup names a stopped member, while recording continues', async () => {
   await cairn('orderer', 'stop', 'orderer3');
   expect(await fail('node app.js signup globex')).toContain('orderer3');
   await run('node app.js record acme event-3 2026-12-02T09:00Z user-7 export');
@@ -143,7 +146,7 @@ test('a signup names a stopped member, while recording continues', async () => {
   await untilProjected('acme', 2);
 });
 
-test('malformed events are projected, and pages split events with the same time', async () => {
+step('malformed events are projected, and pages split events with the same time', async () => {
   const malformed = ['7', '{"time":"soon","actor":{}}', '{"actor":"\\u0000\\ud800"}'];
   const ordinary = Array.from({ length: 60 }, (_, at) =>
     JSON.stringify({ time: '2026-11-01T09:00:00.123Z', actor: 'user-7', action: `view-${at}` }),
@@ -161,7 +164,7 @@ test('malformed events are projected, and pages split events with the same time'
   expect(new Set(pages.flat()).size).toBe(60);
 });
 
-test('programs that start while all orderers are down report the cause', async () => {
+step('programs that start while all orderers are down report the cause', async () => {
   await projection.kill();
   const orderers = ['orderer1', 'orderer2', 'orderer3'];
   for (const name of orderers) await cairn('orderer', 'stop', name, '--force');
@@ -179,44 +182,54 @@ test('programs that start while all orderers are down report the cause', async (
   await expect.poll(readHealth, { timeout: 90_000, interval: 500 }).toBe('200 {}');
 });
 
-test('an event for a frozen channel reports the cause, and its retry is projected once', async () => {
-  await cairn('channel', 'freeze', '-c', 'tenant-acme');
-  // The outcome is unknown only if an attempt got no reply before the timeout.
-  expect(await fail(RECORD_EVENT_4)).toMatch(/^(FROZEN|OUTCOME_UNKNOWN \(FROZEN\)):/);
-  await cairn('channel', 'unfreeze', '-c', 'tenant-acme');
-  await run(RECORD_EVENT_4);
-  await untilProjected('acme', 3);
-});
+step(
+  'an event for a frozen channel reports the cause, and its retry is projected once',
+  async () => {
+    await cairn('channel', 'freeze', '-c', 'tenant-acme');
+    // The outcome is unknown only if an attempt got no reply before the timeout.
+    expect(await fail(RECORD_EVENT_4)).toMatch(/^(FROZEN|OUTCOME_UNKNOWN \(FROZEN\)):/);
+    await cairn('channel', 'unfreeze', '-c', 'tenant-acme');
+    await run(RECORD_EVENT_4);
+    await untilProjected('acme', 3);
+  },
+);
 
-test('a removed tenant, a wrong row or a note in a shared channel stops no other tenant', async () => {
-  await cairn('channel', 'remove', '-c', 'tenant-globex', '--yes');
-  await cairn('submit', '-c', 'mychannel', '--id', 'tenant-acme-closed', 'closed by support');
-  await run('node app.js signup initech');
-  postgres.sql(`UPDATE tenants SET channel_id = repeat('1', 64) WHERE name = 'initech';
+step(
+  'a removed tenant, a wrong row or a note in a shared channel stops no other tenant',
+  async () => {
+    await cairn('channel', 'remove', '-c', 'tenant-globex', '--yes');
+    await cairn('submit', '-c', 'mychannel', '--id', 'tenant-acme-closed', 'closed by support');
+    await run('node app.js signup initech');
+    postgres.sql(`UPDATE tenants SET channel_id = repeat('1', 64) WHERE name = 'initech';
     INSERT INTO tenants VALUES ('acme closed', repeat('2', 64))`);
-  projection.signal('SIGTERM');
-  expect(await projection.ended, projection.output()).toBe(0);
-  projection = await start('exec node app.js project');
-  await untilLogged(projection, 'initech: CHANNEL_MISMATCH');
-  await untilLogged(projection, 'acme closed: ');
-  await run('node app.js record acme event-5 2026-12-04T09:00Z user-9 logout');
-  await untilProjected('acme', 4);
-  expect(await readHealth()).toMatch(/^503 .*"initech":"CHANNEL_MISMATCH"/);
-  expect(projection.output()).not.toContain('globex');
-});
+    projection.signal('SIGTERM');
+    expect(await projection.ended, projection.output()).toBe(0);
+    projection = await start('exec node app.js project');
+    await untilLogged(projection, 'initech: CHANNEL_MISMATCH');
+    await untilLogged(projection, 'acme closed: ');
+    await run('node app.js record acme event-5 2026-12-04T09:00Z user-9 logout');
+    await untilProjected('acme', 4);
+    expect(await readHealth()).toMatch(/^503 .*"initech":"CHANNEL_MISMATCH"/);
+    expect(projection.output()).not.toContain('globex');
+  },
+);
 
-test("a tenant sees one actor's events, newest first, and none of another tenant", async () => {
+step("a tenant sees one actor's events, newest first, and none of another tenant", async () => {
   const shown = await run(nextStep('page acme'));
   expect(shown.match(/(event|view)-\d+/g)).toEqual(['event-3', 'event-1']);
 });
 
-test('an auditor verifies the trail offline, and each event is in exactly one quarter', async () => {
-  await run(nextStep('cairn down'));
-  const exportedIds = () => readFileSync(pathOf('acme.csv'), 'utf8').match(/(event|close)-[\w-]+/g);
-  const command = nextStep('--csv');
-  expect(await run(command)).toContain('The trail is complete');
-  expect(exportedIds()).toEqual(['close-2026-q4', 'event-2']);
-  await run(command.replace(/--since (\S+) --until \S+/, '--until $1'));
-  expect(exportedIds()).toEqual(['event-1', 'event-3', 'event-4', 'event-5']);
-  expect(steps).toEqual([]);
-});
+step(
+  'an auditor verifies the trail offline, and each event is in exactly one quarter',
+  async () => {
+    await run(nextStep('cairn down'));
+    const exportedIds = () =>
+      readFileSync(pathOf('acme.csv'), 'utf8').match(/(event|close)-[\w-]+/g);
+    const command = nextStep('--csv');
+    expect(await run(command)).toContain('The trail is complete');
+    expect(exportedIds()).toEqual(['close-2026-q4', 'event-2']);
+    await run(command.replace(/--since (\S+) --until \S+/, '--until $1'));
+    expect(exportedIds()).toEqual(['event-1', 'event-3', 'event-4', 'event-5']);
+    expect(steps).toEqual([]);
+  },
+);

@@ -1,6 +1,6 @@
 /**
  * Runs docs/guides/organizations.md with four organizations, each with its own directory, CA and NATS
- * server. The tests follow the page in order, and depend on each other.
+ * server.
  */
 import { execFile, spawnSync } from 'node:child_process';
 import {
@@ -17,7 +17,7 @@ import { delimiter, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { connect } from '@cairn/client';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { type ClusterJson, commandsIn } from '../cli/support.ts';
 import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
@@ -25,6 +25,7 @@ import { findNatsServer } from '../support/nats-server.ts';
 import { freePorts } from '../support/ports.ts';
 import { until } from '../support/until.ts';
 import { checkout } from './checkout.ts';
+import { story } from './story.ts';
 import { wordsOf } from './transcript.ts';
 
 const page = readFileSync(join(checkout, 'docs', 'guides', 'organizations.md'), 'utf8');
@@ -53,7 +54,7 @@ exec "${process.execPath}" "${cairnProgram}" "$@" --dir "$CAIRN_DIR"
 
 const hasOpenSsl3 = /^OpenSSL [3-9]/.test(`${spawnSync('openssl', ['version']).stdout}`);
 
-describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
+describe.skipIf(!hasOpenSsl3)('in the guide', () => {
   let root: GuardedDirectory;
   let firstPort: number;
   const dirOf = (party: string) => join(root.path, party, 'cluster');
@@ -191,7 +192,9 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await root?.remove();
   });
 
-  test('three organizations start their servers, which creates no channel', async () => {
+  const step = story('organizations run a channel together, from its setup to its recovery');
+
+  step('three organizations start their servers, which creates no channel', async () => {
     await play(scriptsIn('Set up each organization'));
     const { channels } = JSON.parse(await as('acme').done('channel', 'list', '--json'));
     expect(channels).toEqual([]);
@@ -204,36 +207,39 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     );
   });
 
-  test('a channel starts only when every organization has joined, with at most eight commands each', async () => {
-    const [create, consent, use] = scriptsIn('Create a channel');
-    expect(await play([create!])).toMatch(/2 of 3 for a change/);
-    const alone = await as('acme').here(
-      'channel',
-      'create',
-      '-f',
-      join(root.path, 'acme', 'trade.yaml'),
-    );
-    expect([alone.exitCode, alone.stderr]).toEqual([2, expect.stringContaining('must consent')]);
-    const genesis = join(root.path, 'acme', 'trade.genesis');
-    const unconfirmed = await as('globex').here('channel', 'join', '-f', genesis);
-    expect(unconfirmed.stderr).toMatch(/voter initech-1 +U\w+ \(initech\)[\s\S]*Add --yes/);
-    expect(await play([consent!], 'initech')).toContain(
-      'acme-1 has not joined, globex-1 has not joined',
-    );
-    expect(await play([consent!], 'acme')).toContain('has not started: globex-1 has not joined.');
-    const again = await as('acme').done('channel', 'join', '-f', genesis, '--yes', '--json');
-    expect(JSON.parse(again)).toMatchObject({ state: 'prepared', waitingFor: ['globex-1'] });
-    expect(await play([consent!], 'globex')).toContain('globex-1 joined trade');
-    for (const party of founders) {
-      const commands = readFileSync(join(root.path, party, 'commands.txt'), 'utf8');
-      expect(commands.trim().split('\n').length).toBeLessThanOrEqual(8);
-    }
-    await play([use!]);
-    load = runLoad();
-    await untilOrdering();
-  });
+  step(
+    'a channel starts only when every organization has joined, with at most eight commands each',
+    async () => {
+      const [create, consent, use] = scriptsIn('Create a channel');
+      expect(await play([create!])).toMatch(/2 of 3 for a change/);
+      const alone = await as('acme').here(
+        'channel',
+        'create',
+        '-f',
+        join(root.path, 'acme', 'trade.yaml'),
+      );
+      expect([alone.exitCode, alone.stderr]).toEqual([2, expect.stringContaining('must consent')]);
+      const genesis = join(root.path, 'acme', 'trade.genesis');
+      const unconfirmed = await as('globex').here('channel', 'join', '-f', genesis);
+      expect(unconfirmed.stderr).toMatch(/voter initech-1 +U\w+ \(initech\)[\s\S]*Add --yes/);
+      expect(await play([consent!], 'initech')).toContain(
+        'acme-1 has not joined, globex-1 has not joined',
+      );
+      expect(await play([consent!], 'acme')).toContain('has not started: globex-1 has not joined.');
+      const again = await as('acme').done('channel', 'join', '-f', genesis, '--yes', '--json');
+      expect(JSON.parse(again)).toMatchObject({ state: 'prepared', waitingFor: ['globex-1'] });
+      expect(await play([consent!], 'globex')).toContain('globex-1 joined trade');
+      for (const party of founders) {
+        const commands = readFileSync(join(root.path, party, 'commands.txt'), 'utf8');
+        expect(commands.trim().split('\n').length).toBeLessThanOrEqual(8);
+      }
+      await play([use!]);
+      load = runLoad();
+      await untilOrdering();
+    },
+  );
 
-  test('a channel does not start after an organization has withdrawn its consent', async () => {
+  step('a channel does not start after an organization has withdrawn its consent', async () => {
     const [definition, genesis] = ['draft.yaml', 'draft.genesis'].map((it) => join(root.path, it));
     writeFileSync(definition!, 'channel: draft\n');
     await as('acme').done('channel', 'create', '-f', definition!, '--out', genesis!);
@@ -257,13 +263,13 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await as('globex').done('status');
   });
 
-  test("a NATS server rejects another organization's login", async () => {
+  step("a NATS server rejects another organization's login", async () => {
     const nkey = join(dirOf('globex'), 'keys', 'globex-admin.nk');
     const { stderr } = await as('acme').here('status', '--nkey', nkey, '--json');
     expect(stderr).toMatch(/NOT_AUTHENTICATED|login/);
   });
 
-  test('a setting changes with two signatures, but not with one', async () => {
+  step('a setting changes with two signatures, but not with one', async () => {
     const [propose, ...rest] = scriptsIn('Change a setting');
     await play([propose!]);
     await expect(play(rest.slice(-1))).rejects.toThrow(/signature/);
@@ -272,13 +278,13 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     expect(await play(rest.slice(-1))).toContain('already took effect');
   });
 
-  test("an orderer's key is replaced", async () => {
+  step("an orderer's key is replaced", async () => {
     await play(scriptsIn("Replace an orderer's key"));
     await untilVoters('acme-2', 'globex-1', 'initech-1');
     await untilOrdering();
   });
 
-  test('an administrator key is replaced, and the old one loses its powers', async () => {
+  step('an administrator key is replaced, and the old one loses its powers', async () => {
     const { administrator: old } = JSON.parse(
       await as('acme').done('organization', 'list', '--json'),
     ).organizations[0];
@@ -298,7 +304,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilOrdering();
   });
 
-  test('a route certificate is renewed', async () => {
+  step('a route certificate is renewed', async () => {
     const certificate = () => readFileSync(join(dirOf('initech'), 'tls', 'nats.pem'), 'utf8');
     const before = certificate();
     const [setup] = scriptsIn('Set up each organization');
@@ -310,7 +316,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilOrdering();
   });
 
-  test('a fourth organization is added', async () => {
+  step('a fourth organization is added', async () => {
     await play(scriptsIn('Set up each organization'), 'umbrella');
     const [exchange, ...rest] = scriptsIn('Add an organization');
     await play([exchange!]);
@@ -323,7 +329,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilOrdering();
   });
 
-  test('a removed organization can neither read nor write, and keeps its blocks', async () => {
+  step('a removed organization can neither read nor write, and keeps its blocks', async () => {
     const early = await as('acme').here('organization', 'remove', 'initech');
     expect(early.stderr).toMatch(
       /trade still lists initech-1 and the administrator of initech.*--yes/,
@@ -353,7 +359,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilOrdering();
   });
 
-  test('an organization restores a lost machine without help from the others', async () => {
+  step('an organization restores a lost machine without help from the others', async () => {
     const { nextNodeId } = await infoAt('acme');
     await play([await backUpAndLoseMachine('globex')]);
     expect((await infoAt('acme')).nodes).toContainEqual(
@@ -363,7 +369,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await as('globex').done('submit', '-c', 'trade', 'restored');
   });
 
-  test('the channel recovers after two of three organizations lose their data', async () => {
+  step('the channel recovers after two of three organizations lose their data', async () => {
     // The last receipts may be for blocks that only the two lost orderers have.
     isLoading = false;
     await load;
@@ -384,7 +390,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilOrdering();
   });
 
-  test('an organization that has also lost its signing seed replaces its orderer', async () => {
+  step('an organization that has also lost its signing seed replaces its orderer', async () => {
     const [extract, start] = (await backUpAndLoseMachine('umbrella')).script.split('\n');
     await shell('umbrella', `${extract}\nrm $CAIRN_DIR/keys/umbrella-1.signing.nk\n${start}`);
     const recast = (text: string) => text.replaceAll('acme', 'umbrella').replace('initech', 'acme');
@@ -394,7 +400,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await untilOrdering();
   });
 
-  test('everyone verifies the ledger, which holds every acknowledged transaction', async () => {
+  step('everyone verifies the ledger, which holds every acknowledged transaction', async () => {
     isLoading = false;
     await load;
     for (const party of ['acme', 'globex', 'umbrella'])
@@ -409,7 +415,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     await client.close();
   });
 
-  test('no private key has left its directory', () => {
+  step('no private key has left its directory', () => {
     const filesOf = (party: string) =>
       readdirSync(join(root.path, party), { recursive: true, withFileTypes: true })
         .filter((entry) => entry.isFile() && !entry.name.endsWith('.mdb'))
@@ -425,7 +431,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', { timeout: 280_000 }, () => {
     }
   });
 
-  test('the supplied NATS configuration accepts the generated files', () => {
+  step('the supplied NATS configuration accepts the generated files', () => {
     const dir = dirOf('acme');
     for (const name of ['nats-server.conf', 'nats-organization.conf']) {
       copyFileSync(join(checkout, 'deploy', 'nats', name), join(dir, name));
