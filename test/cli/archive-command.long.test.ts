@@ -24,7 +24,6 @@ import {
 import { createServer } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { dirname, join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { auditArchive, locateArchive } from '@cairn/archiver';
 import { encodeBodyTransaction, parseTxId, utf8, utf8Decode } from '@cairn/ledger';
 import {
@@ -46,6 +45,7 @@ import { firstVoters, ModelChannel, repliesOf } from '../support/model-channel.t
 import { startNatsServer, type TestNatsServer } from '../support/nats-server.ts';
 import { hasProgram } from '../support/programs.ts';
 import { serveScriptedChannel } from '../support/scripted-channel.ts';
+import { recordingTerminal, run as runCommand } from '../support/session.ts';
 import { until } from '../support/until.ts';
 
 let nats: TestNatsServer;
@@ -319,21 +319,23 @@ test('an archiver waits while the file system of its directory is not mounted', 
   const [mounted, away] = [join(folder.path, 'archive'), join(folder.path, 'away')];
   const stop = new AbortController();
   const words = ['archive', '-c', 'mychannel', '--to', mounted, '--server', nats.url];
-  const stdout: string[] = [];
-  const ended = cairnHere(words, { signal: stop.signal, stdout });
+  const { terminal, out, notes } = recordingTerminal();
+  const ended = runCommand(words, { terminal, signal: stop.signal });
   // The checkpoint appears earlier, while the archiver still has to sync its directory.
-  await until('the first round has ended', () => stdout.join('').includes('archiving new blocks'));
+  await until('the first round has ended', () => out.join('').includes('archiving new blocks'));
   renameSync(mounted, away);
   mkdirSync(mounted);
   channel.grow(300);
-  await sleep(4_500);
+  await until('the archiver reports the missing directory', () =>
+    notes.join('').includes('Check that the file system is mounted.'),
+  );
   expect(readdirSync(mounted)).toEqual([]);
   rmdirSync(mounted);
   renameSync(away, mounted);
   channel.grow(300);
   await until('the new blocks are there', () => existsSync(at('tile', '0', '002')) || null);
   stop.abort();
-  expect((await ended).stderr).toContain('Check that the file system is mounted.');
+  await ended;
   expect(await archive()).toMatchObject({ exitCode: 0 });
   expect(await verify()).toMatchObject({ exitCode: 0 });
 });

@@ -163,7 +163,6 @@ test("every program in the client library's README runs as printed", async () =>
   ]);
 }, 180_000);
 
-/** This runs last, because the channel then accepts only signed transactions. */
 describe('docs/guides/writers.md', () => {
   const page = pageAt('guides/writers.md');
   const steps = transcriptIn(page);
@@ -174,15 +173,15 @@ describe('docs/guides/writers.md', () => {
       .replace(/\bU[A-Z2-7]{55}\b/g, 'UBILLING')
       .replace(/of block \d+/, 'of block 2');
 
-  test('has commands that print what the page shows, from creating a key to a rejected submission', async () => {
+  test('has commands that print what the page shows, and a program that submits as a writer', async () => {
+    onTestFinished(
+      async () => void (await run('cairn', 'writer', 'remove', 'all', '-c', 'mychannel')),
+    );
     expect(steps.length).toBe(4);
     for (const { command, words, output } of steps) {
       const { stdout, stderr } = await cluster.run(words);
       expect(comparable(stdout + stderr), command).toBe(comparable(output));
     }
-  });
-
-  test('has a program that submits as a writer', async () => {
     expect(await programsOf(page)).toEqual(['']);
   });
 });
