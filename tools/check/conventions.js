@@ -113,11 +113,7 @@ function findDuplicateImport(path, text) {
 const ELAPSED_BOUND_MIN_MS = 20_000;
 
 /** These tests still have such a bound. Do not add to this list. */
-const timedTests = [
-  'packages/client/test/connect/connect.test.ts',
-  'packages/daemon/test/http-archive.long.test.ts',
-  'test/cli/old-blocks.long.test.ts',
-];
+const timedTests = ['packages/client/test/connect/connect.test.ts'];
 
 /** Finds an upper bound on real elapsed time, in a test that does not control the clock. */
 function findElapsedBound(path, text) {
