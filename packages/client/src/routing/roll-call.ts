@@ -128,7 +128,10 @@ export class RollCall {
 
   /** Records that a leader has passed a quorum check. */
   noteLeader(): void {
-    if (this.#result?.kind === 'leaderless') this.#result = null;
+    if (this.#result?.kind !== 'leaderless') return;
+    this.#result = null;
+    // The late replies of a finished round are older than this news.
+    if (this.#round?.timer === null) this.#round = null;
   }
 
   /** Makes the next read go to another member, if more than one has replied. */
