@@ -8,6 +8,7 @@ import { type Environment, readInput } from '@cairn/platform';
 import { CommandError, unavailable } from '@cairn/toolkit';
 import { probeNatsServer, problemTable } from '@cairn/transport';
 import { CatchUpNotes } from '../channels/catch-up-notes.ts';
+import { hasEstablishedLeader, waitForElections } from '../channels/elections.ts';
 import { withClusterUser } from '../connection.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
 import { readKeyFile } from '../directory/keys.ts';
@@ -272,7 +273,12 @@ export const waitForCatchUp = (
       const stale = describeMissingConsent(clusterDir, channels, name);
       if (share === null) return { result: { statusSuffix: '; it has no channel', stale } };
       const lacking = share.lacking.join('; ');
-      if (lacking === '') return { result: { statusSuffix: '', stale } };
+      if (lacking === '') {
+        const isNewlyLed = (survey: ChannelAnswers): boolean =>
+          channelStatus(survey).leader !== null && !hasEstablishedLeader(survey);
+        await waitForElections(channels.filter(isNewlyLed), connection);
+        return { result: { statusSuffix: '', stale } };
+      }
       if (lacking !== reported && performance.now() > reportAtMs) {
         progress(`${name} is catching up on ${lacking}`);
         reported = lacking;
