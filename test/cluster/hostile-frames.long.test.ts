@@ -1,7 +1,6 @@
 /**
- * Sends a thousand frames of each kind with an orderer's NATS login but without its signing key, as
- * a thief or the broker could. The receiver must drop and count all of them. CAIRN_CAMPAIGN=full
- * sends ten thousand.
+ * Sends ten thousand frames of each kind with an orderer's NATS login but without its signing key,
+ * as a thief or the broker could. The receiver must drop and count all of them.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +15,7 @@ import { attacks, hostileFrames, type Target } from '../support/hostile-frames.t
 import { until } from '../support/until.ts';
 
 const [to, from, third] = ['orderer1', 'orderer2', 'orderer3'] as const;
-const COPIES = process.env.CAIRN_CAMPAIGN === 'full' ? 10_000 : 1_000;
+const COPIES = 10_000;
 /**
  * The most frames that the test sends before the receiver has counted them. The limit keeps the
  * connections from overflowing, and a leader on a busy machine from missing an election timeout.
