@@ -112,13 +112,9 @@ function findDuplicateImport(path, text) {
 /** A bound below this can fail on a busy machine. Larger bounds only detect a hang. */
 const ELAPSED_BOUND_MIN_MS = 20_000;
 
-/** These tests still have such a bound. Do not add to this list. */
-const timedTests = ['packages/client/test/connect/connect.test.ts'];
-
 /** Finds an upper bound on real elapsed time, in a test that does not control the clock. */
 function findElapsedBound(path, text) {
-  if (!path.endsWith('.test.ts') || timedTests.includes(path)) return undefined;
-  if (text.includes('useFakeTimers')) return undefined;
+  if (!path.endsWith('.test.ts') || text.includes('useFakeTimers')) return undefined;
   const bounds = /expect\((?:performance|Date)\.now\(\) - \w+\)\.toBeLessThan\w*\(([\d_]+)\)/g;
   const isTight = ([, boundMs]) => Number(boundMs.replaceAll('_', '')) < ELAPSED_BOUND_MIN_MS;
   return [...text.matchAll(bounds)].find(isTight)?.[0];

@@ -164,15 +164,15 @@ describe('connect', () => {
       /no process listens there.* The address is from `servers`\.$/,
     ],
   ])('rejects %s immediately', async (_what, options, code, sentence) => {
-    const startMs = performance.now();
-    const error = await connected(options()).catch((reason: unknown) => reason);
+    // A client that retried until this timeout would outlast the test.
+    const patient = { connectTimeoutMs: 600_000, ...options() };
+    const error = await connected(patient).catch((reason: unknown) => reason);
     expect(error).toMatchObject({
       code,
       retryable: code === 'NO_NATS',
       message: expect.stringMatching(sentence),
     });
     expect((error as Error).message).not.toContain(billing.seed);
-    expect(performance.now() - startMs).toBeLessThan(1_500);
   });
 });
 
