@@ -23,21 +23,21 @@ export interface PollSchedule {
   /** The number of polls over which a peer's channels are spread. */
   readonly pollsPerCycle: number;
   /** Whether a peer that `membersOf` never lists is still polled in one channel. */
-  readonly coversAllPeers: boolean;
+  coversAnyway(peer: Peer): boolean;
   membersOf(checks: HistoryChecks): readonly string[];
 }
 
 export const OUT_OF_STEP_POLLS: PollSchedule = {
   intervalTicks: 10,
   pollsPerCycle: 1,
-  coversAllPeers: false,
+  coversAnyway: (peer) => peer.needsRoundTrips,
   membersOf: (checks) => checks.membersOutOfStep,
 };
 
 export const FOLLOWER_POLLS: PollSchedule = {
   intervalTicks: 30,
   pollsPerCycle: 20,
-  coversAllPeers: true,
+  coversAnyway: () => true,
   membersOf: (checks) => checks.otherFollowers,
 };
 
@@ -82,9 +82,9 @@ export class HistoryPolls {
         if (peer !== null) getOrCreate(byPeer, peer, () => []).push(channel);
       }
     }
-    for (const channel of this.#schedule.coversAllPeers ? channels : []) {
+    for (const channel of channels) {
       for (const peer of this.#table.othersIn(channel, channel.config.members))
-        if (!byPeer.has(peer)) byPeer.set(peer, [channel]);
+        if (!byPeer.has(peer) && this.#schedule.coversAnyway(peer)) byPeer.set(peer, [channel]);
     }
     return byPeer;
   }

@@ -100,6 +100,11 @@ export class Peer {
     return 2 * roundTripMs + REPLY_MARGIN_MS;
   }
 
+  /** Whether the peer runs, and has yet to reply often enough for `replyMsMax`. */
+  get needsRoundTrips(): boolean {
+    return this.isHeard && this.#roundTripsMs.length < ROUND_TRIP_SAMPLES;
+  }
+
   /** Called every second. Without a connection, silence says nothing about the peer or its route. */
   countSecond(isConnected: boolean): void {
     this.silentSeconds = isConnected ? this.silentSeconds + 1 : 0;

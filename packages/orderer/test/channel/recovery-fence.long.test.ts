@@ -71,6 +71,18 @@ describe.each([1, 2, 3])('a member with abandoned blocks (seed %i)', (seed) => {
     expect([read(A).json.error.code, read(SURVIVOR).status]).toEqual(['NO_ANSWER', 200]);
     const { json } = cluster.call(subjects.infoFrom(CHANNEL, A), '', detour);
     expect(json.error.code).toBe('NO_ANSWER');
+    const stream = cluster.call(subjects.fetchFrom(CHANNEL, A), 'deliver {"start":2}');
+    expect(stream.json.error.code).toBe('NO_ANSWER');
+  });
+
+  test('is not offered to its own REST API', () => {
+    const cluster = recovered(seed, 4);
+    cluster.start(A);
+    cluster.world.runFor(200);
+    const { channelId } = cluster.channelOf(SURVIVOR).identity;
+    const isOffered = (name: string) =>
+      cluster.node(name).orderer!.hasCurrentCopy(CHANNEL, channelId);
+    expect([isOffered(A), isOffered(SURVIVOR)]).toEqual([false, true]);
   });
 
   test.each([0, 150])('never answers, even at its start, with a delay of %i ms', (delayMs) => {
@@ -367,6 +379,18 @@ describe.each([19, 20, 21])('a member that kept running (seed %i)', (seed) => {
     const detour = { [headerNames.detour]: 'true' };
     expect(cluster.call(subjects.fetchFrom(CHANNEL, name), '1', detour).status).toBe(200);
     expect(cluster.world.nowMs - startMs).toBeLessThan(30);
+  });
+
+  test('delays a read by a few round trips if its cluster had only just started', () => {
+    const cluster = new MemoryCluster({ seed, orderers: 3 });
+    cluster.start();
+    const startMs = cluster.world.nowMs;
+    submit(cluster, 'kept', cluster.awaitLeader());
+    // The slow polls have not run yet.
+    cluster.world.runFor(startMs + 2_500 - cluster.world.nowMs);
+    isolate(cluster, A);
+    cluster.world.runFor(5_000);
+    expect(slowestReadMs(cluster)).toBeLessThan(30);
   });
 
   test('serves reads promptly while a subscriber hides that the other members are down', () => {
