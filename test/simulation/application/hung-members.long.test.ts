@@ -195,12 +195,29 @@ test('a read that needs a leader names the cause, although the other members han
       expect(outcome).toMatchObject({ reason: { code: 'NO_LEADER' } });
   }));
 
+function cutOffFromPeers({ nodes, network }: Cluster, member: SimulatedNode): void {
+  for (const { name } of nodes.filter((node) => node !== member)) {
+    network.setCut(name, member.name, true);
+    network.setCut(member.name, name, true);
+  }
+}
+
+test('a member that is cut off does not stay the authority after an outage', () =>
+  play(1, 3, async ({ cluster, leader, followers: [cutOff, other], writer, connect }) => {
+    cutOffFromPeers(cluster, cutOff!);
+    for (const node of [leader, other!]) node.pause();
+    await cluster.world.sleep(OUTAGE_START_MS);
+    const channels = [connect(), connect(cutOff)];
+    for (const channel of channels) expect(await channel.info()).toMatchObject({ leader: null });
+    for (const node of [leader, other!]) node.resume();
+    const { block } = await writer.submit('paid');
+    for (const channel of channels)
+      expect(await channel.info()).toMatchObject({ height: block + 1 });
+  }));
+
 test('a member that is cut off does not decide which checkpoint is the newest', () =>
   play(1, 3, async ({ cluster, followers: [cutOff], writer, connect }) => {
-    for (const { name } of cluster.nodes.filter((node) => node !== cutOff)) {
-      cluster.network.setCut(name, cutOff!.name, true);
-      cluster.network.setCut(cutOff!.name, name, true);
-    }
+    cutOffFromPeers(cluster, cutOff!);
     await cluster.world.sleep(OUTAGE_START_MS);
     const { block } = await writer.submit('paid', { certified: true });
     await cluster.world.sleep(1_000);

@@ -1,16 +1,17 @@
 /**
  * Holds back the reply of a member that has no leader, for reads that are allowed to be stale.
  *
- * That member may be cut off while the others commit, so its reply is used only if a roll call finds
- * no leader either, or if no better reply arrives in time.
+ * That member may be cut off while the others commit, so its reply is used only if a later roll call
+ * finds no leader either, or if no better reply arrives in time.
  */
 import { CairnError, cairnError } from '@cairn/transport';
+import type { Deadline } from '../call/deadline.ts';
 import type { RollCall } from '../routing/roll-call.ts';
 
 export class StaleReply<T> {
   readonly #channel: string;
   readonly #rollCall: RollCall;
-  #held: { readonly value: T } | null = null;
+  #held: { readonly value: T; readonly isAccepted: boolean } | null = null;
 
   constructor(channel: string, rollCall: RollCall) {
     this.#channel = channel;
@@ -19,14 +20,21 @@ export class StaleReply<T> {
 
   /** Returns the value, or throws an error that makes the request continue. */
   accept(value: T): T {
-    if (this.#rollCall.isLeaderless) return value;
-    this.#held = { value };
+    this.#held = { value, isAccepted: this.#rollCall.isLeaderless };
+    if (this.#held.isAccepted) return value;
     throw cairnError('NO_LEADER', { channel: this.#channel });
   }
 
-  /** Handles the failure of the request. */
-  readonly orThrow = (error: unknown): T => {
-    if (this.#held === null || !(error instanceof CairnError) || !error.retryable) throw error;
-    return this.#held.value;
-  };
+  /** Runs a request whose parser calls `accept`, and repeats it if a leader has returned meanwhile. */
+  async read(request: () => Promise<T>, deadline: Deadline): Promise<T> {
+    try {
+      const value = await request();
+      if (this.#held?.isAccepted !== true) return value;
+      await deadline.wait(this.#rollCall.repeat());
+      return this.#rollCall.isLeaderless ? value : await request();
+    } catch (error) {
+      if (this.#held === null || !(error instanceof CairnError) || !error.retryable) throw error;
+      return this.#held.value;
+    }
+  }
 }

@@ -13,7 +13,8 @@
  *   none                         | none
  *
  * A member that has exited counts as having replied, because NATS no longer chooses it. A late
- * reply corrects the result, so a member that is merely slow is left to `read-route.ts`.
+ * reply corrects the result, so a member that is merely slow is left to `read-route.ts`. Once there
+ * is no leader, a roll call only has to notice members that have returned, so it ends sooner.
  */
 import type { Cancellable, Clock } from '@cairn/platform/clock';
 import {
@@ -23,7 +24,7 @@ import {
   type RequestOutcome,
   type Subjects,
 } from '@cairn/transport';
-import { onAbort } from '../call/signals.ts';
+import { onAbort, untilDoneOrAborted } from '../call/signals.ts';
 import type { RetryBudget } from '../flow-control/budget.ts';
 import { READ_SILENCE_MS } from '../limits.ts';
 import type { Connection } from './connection.ts';
@@ -33,14 +34,14 @@ import { INFO_TIMEOUT_MS, type LeaderWatch } from './leader-watch.ts';
 const SPACING_MS_MIN = 200;
 /** A result that reads still use is checked again at this age. */
 const RECHECK_AFTER_MS = 5_000;
-/** An older result still steers reads, but no longer shows that there is no leader. */
-const EVIDENCE_MS_MAX = 2 * RECHECK_AFTER_MS;
 /**
  * A new client needs one reply to learn the names. If four of five members hang, this many requests
  * all miss the fifth once in 70,000 roll calls.
  */
 const UNNAMED_REQUESTS_MAX = 50;
 const UNNAMED_REQUEST_SPACING_MS = 50;
+/** Allows for scheduling delays, which dominate a round trip within one site. */
+const REPLY_MARGIN_MS = 10;
 
 interface RollCallPorts {
   readonly bus: Bus;
@@ -51,6 +52,7 @@ interface RollCallPorts {
 }
 
 interface Round {
+  readonly startMs: number;
   readonly called: Set<string>;
   readonly silent: Set<string>;
   /** The heights of the members that replied by name and may answer for the channel. */
@@ -93,9 +95,9 @@ export class RollCall {
     return result.kind === 'leaderless' ? (result.members[0] ?? null) : this.#leaders.known;
   }
 
-  /** Whether a recent roll call found members, but no leader that could give a better answer. */
+  /** Whether the latest roll call found members, but no leader that could give a better answer. */
   get isLeaderless(): boolean {
-    return this.#result?.kind === 'leaderless' && this.#resultAgeMs < EVIDENCE_MS_MAX;
+    return this.#result?.kind === 'leaderless';
   }
 
   get #resultAgeMs(): number {
@@ -126,6 +128,19 @@ export class RollCall {
     return { cancel: () => this.#waiting.delete(done) };
   }
 
+  /** Resolves after a roll call that starts later than this call. Like `use`, it needs no token. */
+  async repeat(): Promise<void> {
+    const { clock, closed } = this.#ports;
+    const nextResult = () =>
+      untilDoneOrAborted([closed], (done) => {
+        this.#waiting.add(done);
+        return { cancel: () => this.#waiting.delete(done) };
+      });
+    if (this.#round?.timer != null) await nextResult();
+    this.#schedule((start) => clock.after(0, start));
+    await nextResult();
+  }
+
   /** Records that a leader has passed a quorum check. */
   noteLeader(): void {
     if (this.#result?.kind !== 'leaderless') return;
@@ -152,6 +167,7 @@ export class RollCall {
 
   #start(): void {
     const round: Round = {
+      startMs: this.#ports.clock.monotonicMs(),
       called: new Set(),
       silent: new Set(),
       heights: new Map(),
@@ -161,7 +177,7 @@ export class RollCall {
       timer: null,
     };
     this.#round = round;
-    this.#nextAtMs = this.#ports.clock.monotonicMs() + SPACING_MS_MIN;
+    this.#nextAtMs = round.startMs + SPACING_MS_MIN;
     this.#callAnyMember(round, 1);
   }
 
@@ -215,7 +231,12 @@ export class RollCall {
       return;
     }
     this.#callMembers(round);
-    if (round.silent.size === 0 && !round.isUnnamedOpen) this.#end(round);
+    if (round.silent.size === 0 && !round.isUnnamedOpen) return this.#end(round);
+    if (!this.isLeaderless || name === null || name !== this.standby) return;
+    const { clock } = this.#ports;
+    const roundTripMs = clock.monotonicMs() - round.startMs;
+    round.timer.cancel();
+    round.timer = clock.after(roundTripMs + REPLY_MARGIN_MS, () => this.#end(round));
   }
 
   #end(round: Round): void {

@@ -73,6 +73,8 @@ export interface StreamRequest {
   readonly isRetry: boolean;
   /** The orderer to address by name. */
   readonly target: string | null;
+  /** The target of the consumer's previous stream, which would only decline again. */
+  readonly previousTarget: string | null;
 }
 
 export interface BlockMessage {
@@ -131,7 +133,8 @@ export class Delivery {
   /** Null if the sending orderer is unknown. */
   #sender: (ProbedStream & { readonly probes: SenderProbes }) | null = null;
 
-  constructor(source: StreamSource, { start, stop, isRetry, target }: StreamRequest) {
+  constructor(source: StreamSource, request: StreamRequest) {
+    const { start, stop, isRetry, target } = request;
     const { ports, subjects, content, pin } = source;
     const { bus, connection } = ports;
     this.#source = source;
@@ -157,7 +160,7 @@ export class Delivery {
     bus.flush();
     // A stream that starts at a future block is silent until its first heartbeat.
     if (start < pin.height)
-      this.#search = connection.afterSilence(READ_SILENCE_MS, () => this.#findStandby());
+      this.#search = connection.afterSilence(READ_SILENCE_MS, () => this.#findStandby(request));
     this.#listen(isRetry ? SILENCE_TIMEOUT_MS : FIRST_MESSAGE_TIMEOUT_MS);
     if (isRetry)
       this.#probe = ports.budget.after(pin.channel, FIRST_PROBE_DELAY_MS, () =>
@@ -186,13 +189,14 @@ export class Delivery {
   }
 
   /** Gives up early if members hang, but not if the sender is only waiting for its disk or archive. */
-  #findStandby(): void {
+  #findStandby({ target, previousTarget }: StreamRequest): void {
     const { rollCall } = this.#source.route;
     const leave = (): void => {
       const { standby } = rollCall;
-      if (standby !== null && standby !== this.target) this.close(interrupted('did not start'));
+      if (![null, target, previousTarget].includes(standby))
+        this.close(interrupted('did not start'));
     };
-    this.#search = rollCall.suspect(this.target, leave);
+    this.#search = rollCall.suspect(target, leave);
     leave();
   }
 

@@ -146,7 +146,8 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
   const { budget, clock } = shared.ports;
   const isRetry = progress.failures > 0;
   const target = chooseTarget(shared, progress);
-  const cursor = new Cursor(shared, { start: progress.next, stop: to, isRetry, target });
+  const { next: start, previousTarget } = progress;
+  const cursor = new Cursor(shared, { start, stop: to, isRetry, target, previousTarget });
   const listener = onAbort(signal, () => cursor.close());
   try {
     while (to === null || progress.next <= to) {

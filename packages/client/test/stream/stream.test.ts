@@ -1,5 +1,5 @@
 import { utf8 } from '@cairn/ledger';
-import { type CairnError, inboxPrefixOf, subjectsOf } from '@cairn/transport';
+import { type BusMessage, type CairnError, inboxPrefixOf, subjectsOf } from '@cairn/transport';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { VerifiedBlock } from '../../src/index.ts';
@@ -7,6 +7,7 @@ import { CHANNEL, type SampleChannel, sampleChannel, signerOf } from '../support
 import { type Fate, serveDeliver } from '../support/scripted-deliver.ts';
 import {
   infoReply,
+  publishRejection,
   rejectionOf,
   type Stage,
   serveFetch,
@@ -381,4 +382,32 @@ describe('following a channel', () => {
     expect(seen.error?.code).toBe('CLIENT_CLOSED');
     expect(world.time.timerCount).toBe(0);
   });
+});
+
+test('a stream waits for the only member of an earlier release, which holds each request', async () => {
+  const world = stage();
+  const { ordererBus, time, client } = world;
+  const [channel, subjects] = [channelOf(3), subjectsOf()];
+  const leaderless = { ...infoReply(channel), leader: null, state: 'follower' };
+  for (const subject of [subjects.info(CHANNEL), subjects.infoFrom(CHANNEL, 'orderer1')]) {
+    ordererBus.subscribe(subject, ({ reply }) =>
+      ordererBus.publish(reply!, utf8(JSON.stringify(leaderless))),
+    );
+  }
+  ordererBus.subscribe(subjects.fetchFrom(CHANNEL, 'orderer1'), ({ reply }) =>
+    publishRejection(ordererBus, reply!, rejectionOf('BAD_NUMBER')),
+  );
+  serveFetch(world, channel);
+  const holding: typeof ordererBus = Object.create(ordererBus, {
+    subscribe: {
+      value: (subject: string, handle: (message: BusMessage) => void) =>
+        ordererBus.subscribe(subject, (message) => time.after(1_500, () => handle(message))),
+    },
+    publish: { value: ordererBus.publish.bind(ordererBus) },
+    createInbox: { value: ordererBus.createInbox.bind(ordererBus) },
+  });
+  serveDeliver({ ...world, ordererBus: holding }, channel);
+  const seen = collect(client.channel(CHANNEL, { verify: false }).blocks({ from: 0, to: 2 }));
+  await time.pass(2_000);
+  expect(seen).toEqual({ numbers: [0, 1, 2], done: true, error: null });
 });
