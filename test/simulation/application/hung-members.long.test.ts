@@ -205,11 +205,11 @@ function cutOffFromPeers({ nodes, network }: Cluster, member: SimulatedNode): vo
 test('a member that is cut off does not stay the authority after an outage', () =>
   play(1, 3, async ({ cluster, leader, followers: [cutOff, other], writer, connect }) => {
     cutOffFromPeers(cluster, cutOff!);
-    for (const node of [leader, other!]) node.pause();
+    for (const node of [leader, other!]) node.crash();
     await cluster.world.sleep(OUTAGE_START_MS);
     const channels = [connect(), connect(cutOff)];
     for (const channel of channels) expect(await channel.info()).toMatchObject({ leader: null });
-    for (const node of [leader, other!]) node.resume();
+    for (const node of [leader, other!]) node.start();
     const { block } = await writer.submit('paid');
     for (const channel of channels)
       expect(await channel.info()).toMatchObject({ height: block + 1 });
