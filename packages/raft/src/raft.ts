@@ -39,6 +39,7 @@ import { stepMessage } from './step.ts';
 import { tickOnce } from './ticks.ts';
 import { find, isQuorumConfirmed, trackerOf } from './tracker.ts';
 import type {
+  ConfState,
   Effects,
   HardState,
   Index,
@@ -404,6 +405,11 @@ export class RaftCore {
   get statusSummary(): RaftStatusSummary {
     const { role, term, leader, log } = this.#state;
     return { role, term, leader, commit: log.commit, applied: log.applied, last: log.last };
+  }
+
+  /** The configuration in force. Unlike `status`, it allocates nothing. */
+  get conf(): ConfState {
+    return this.#state.tracker.conf;
   }
 
   /** A snapshot of the node's state, for tests, metrics and status output. */

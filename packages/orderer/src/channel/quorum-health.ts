@@ -53,6 +53,6 @@ export class QuorumHealth {
   }
 
   holdsForQuorum(test: (id: MemberId) => boolean): boolean {
-    return holdsForQuorum(this.#channel.raft.status.conf, test);
+    return holdsForQuorum(this.#channel.raft.conf, test);
   }
 }

@@ -87,7 +87,7 @@ export class PeerActivity {
   }
 
   #hasActiveQuorum(): boolean {
-    return holdsForQuorum(this.#channel.raft.status.conf, (id) => this.isActive(id));
+    return holdsForQuorum(this.#channel.raft.conf, (id) => this.isActive(id));
   }
 
   /**
@@ -188,7 +188,7 @@ export class PeerActivity {
 
   /** Number of participating voters in the applied configuration, including this orderer. */
   get activeVoters(): number {
-    return this.#channel.raft.status.conf.voters.filter((id) => this.takesPart(id)).length;
+    return this.#channel.raft.conf.voters.filter((id) => this.takesPart(id)).length;
   }
 
   /** Replaces `isActive` while there is no leader, and wherever a failover must not count. */
@@ -197,6 +197,6 @@ export class PeerActivity {
   }
 
   get reachableVoters(): number {
-    return this.#channel.raft.status.conf.voters.filter((id) => this.isReachable(id)).length;
+    return this.#channel.raft.conf.voters.filter((id) => this.isReachable(id)).length;
   }
 }

@@ -7,7 +7,7 @@ function hasBeenCutOff(voters: number[], outgoing: number[], heard: number[]): b
   let nowMs = 0;
   const peers = new PeerActivity({
     clock: { monotonicMs: () => nowMs },
-    raft: { id: 1, leader: NO_MEMBER, commit: 0, status: { conf: { voters, outgoing } } },
+    raft: { id: 1, leader: NO_MEMBER, commit: 0, conf: { voters, outgoing } },
     log: { config: { raft: { tickMs: 100, electionTicks: 10 } } },
   } as unknown as RaftGroup);
   for (; nowMs < 10_000; nowMs += 500)
