@@ -169,7 +169,7 @@ export const baselines: Readonly<Record<string, readonly [words: string, output:
 };
 
 const administration = testedIn('test/cli/administration.long');
-const imports = testedIn('test/cli/submit-input.long');
+const imports = testedIn('packages/cli/test/outages/submit-input.long');
 const ownTest = testedIn('packages/cli/test/inputs/effects.long');
 const upAndDown = testedIn('test/cli/up-and-down.long');
 const fabric = testedIn('packages/integrations/fabric/test/command.long');
