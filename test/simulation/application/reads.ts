@@ -314,7 +314,8 @@ export const reads: readonly Operation[] = [
   {
     name: 'light client',
     weight: 0.5,
-    roundTrips: TRUST + READ,
+    // `findState` reads the height, and then a proof and a checkpoint that cover the newest block.
+    roundTrips: TRUST + LINEARIZABLE_READ + 2 * READ + READ,
     obeys: [],
     run: synchronizeLightClient,
   },
