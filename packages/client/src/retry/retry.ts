@@ -302,16 +302,20 @@ class PendingRequest<T> {
     return this.#first === null ? detour.route.targetOf(detour.kind) : null;
   }
 
-  /** `silent` is the member that was addressed by name, and has not replied. */
-  #suspectMember(silent: Target | null = null): void {
+  /** A member that lags is no reason for a roll call, unless the leader is unknown or fails too. */
+  #suspectLag(code: ErrorCode): void {
+    const route = this.#request.detour?.route;
     this.#isAlternativeNext = this.#latest?.target === null;
-    this.#callRoll(silent);
+    if (route === undefined || (route.alternative !== null && !this.#hasTriedLeader)) return;
+    const hasLeaderFailed = code === 'NO_LEADER' && !route.rollCall.isLeaderless;
+    this.#callRoll(hasLeaderFailed ? route.leaders.known : null);
   }
 
-  #callRoll(silent: Target | null): void {
+  /** `failed` is the member that was addressed by name in vain. */
+  #callRoll(failed: string | null): void {
     const rollCall = this.#request.detour?.route.rollCall;
     this.#search?.cancel();
-    this.#search = rollCall?.suspect(silent?.name ?? null, () => this.#askStandby()) ?? null;
+    this.#search = rollCall?.suspect(failed, () => this.#askStandby()) ?? null;
   }
 
   /** A long poll stays open, because its member may be waiting rather than hanging. */
@@ -336,7 +340,9 @@ class PendingRequest<T> {
 
   #hedge(): void {
     const { pin } = this.#request;
-    this.#suspectMember(this.#latest?.target);
+    const target = this.#latest?.target;
+    this.#isAlternativeNext = target === null;
+    this.#callRoll(target?.name ?? null);
     this.#ports.connection.noteFailure(pin, 'NO_ANSWER');
     this.#deadline.call.failure = this.#failure ?? noReply(pin.channel);
     if (this.#mayRetryIn(0)) this.#retryIn(0);
@@ -416,7 +422,7 @@ class PendingRequest<T> {
       this.#failure = why;
       return;
     }
-    if (isTransient && LAG_CODES.includes(code)) this.#suspectMember();
+    if (isTransient && LAG_CODES.includes(code)) this.#suspectLag(code);
     if (code === finalCode && this.#mayLeaderKnowBetter) return this.#retryNow();
     this.#failed(why, isUnexpected);
   }

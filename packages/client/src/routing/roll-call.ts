@@ -65,6 +65,7 @@ interface Round {
 }
 
 type Result =
+  | { readonly kind: 'allReplied'; readonly atMs: number }
   | { readonly kind: 'silentMember'; readonly atMs: number }
   | { readonly kind: 'leaderless'; readonly atMs: number; readonly members: string[] };
 
@@ -91,7 +92,7 @@ export class RollCall {
   /** The member to address, or null if NATS can choose. */
   get standby(): string | null {
     const result = this.#result;
-    if (result === null) return null;
+    if (result === null || result.kind === 'allReplied') return null;
     return result.kind === 'leaderless' ? (result.members[0] ?? null) : this.#leaders.known;
   }
 
@@ -109,18 +110,20 @@ export class RollCall {
    * no token from the budget, because its cost is bounded by the application's own calls.
    */
   use(): string | null {
-    if (this.#result !== null && this.#resultAgeMs >= RECHECK_AFTER_MS)
+    const { standby } = this;
+    if (standby !== null && this.#resultAgeMs >= RECHECK_AFTER_MS)
       this.#schedule((start) => this.#ports.clock.after(0, start));
-    return this.standby;
+    return standby;
   }
 
   /**
-   * Starts a roll call, unless a recent one explains the failure of a request to `target`. Calls
-   * `done` when the next result is known.
+   * Starts a roll call, unless there is a recent result and it has not just led a request to `failed`.
+   * Calls `done` when the next result is known.
    */
-  suspect(target: string | null, done: () => void): Cancellable {
+  suspect(failed: string | null, done: () => void): Cancellable {
     const { budget, clock } = this.#ports;
-    if (this.#resultAgeMs >= RECHECK_AFTER_MS || (target !== null && target === this.standby)) {
+    const isRefuted = failed !== null && failed === (this.standby ?? this.#leaders.known);
+    if (isRefuted || this.#resultAgeMs >= RECHECK_AFTER_MS) {
       const delayMs = Math.max(0, this.#nextAtMs - clock.monotonicMs());
       this.#schedule((start) => budget.after(this.#channel, delayMs, start));
     }
@@ -252,7 +255,7 @@ export class RollCall {
 
   #resultOf({ hasReply, hasLeader, silent, heights }: Round): Result | null {
     const atMs = this.#ports.clock.monotonicMs();
-    if (hasLeader) return silent.size > 0 ? { kind: 'silentMember', atMs } : null;
+    if (hasLeader) return { kind: silent.size > 0 ? 'silentMember' : 'allReplied', atMs };
     if (!hasReply) return null;
     const members = [...heights].sort(([, one], [, other]) => other - one).map(([name]) => name);
     return { kind: 'leaderless', atMs, members };

@@ -130,8 +130,9 @@ export class Delivery {
   #silence: Cancellable | null = null;
   #probe: Cancellable | null = null;
   #search: Cancellable | null = null;
+  readonly #slowStart: Cancellable | null = null;
   /** Null if the sending orderer is unknown. */
-  #sender: (ProbedStream & { readonly probes: SenderProbes }) | null = null;
+  #sender: (ProbedStream & { readonly name: string; readonly probes: SenderProbes }) | null = null;
 
   constructor(source: StreamSource, request: StreamRequest) {
     const { start, stop, isRetry, target } = request;
@@ -160,7 +161,7 @@ export class Delivery {
     bus.flush();
     // A stream that starts at a future block is silent until its first heartbeat.
     if (start < pin.height)
-      this.#search = connection.afterSilence(READ_SILENCE_MS, () => this.#findStandby(request));
+      this.#slowStart = connection.afterSilence(READ_SILENCE_MS, () => this.#findStandby(request));
     this.#listen(isRetry ? SILENCE_TIMEOUT_MS : FIRST_MESSAGE_TIMEOUT_MS);
     if (isRetry)
       this.#probe = ports.budget.after(pin.channel, FIRST_PROBE_DELAY_MS, () =>
@@ -188,13 +189,16 @@ export class Delivery {
     return message;
   }
 
-  /** Gives up early if members hang, but not if the sender is only waiting for its disk or archive. */
+  /**
+   * Leaves a sender that hangs or is distant, even if it has started meanwhile. A sender that only
+   * waits for its disk or archive answers the roll call.
+   */
   #findStandby({ target, previousTarget }: StreamRequest): void {
     const { rollCall } = this.#source.route;
     const leave = (): void => {
       const { standby } = rollCall;
-      if (![null, target, previousTarget].includes(standby))
-        this.close(interrupted('did not start'));
+      if ([null, target, previousTarget, this.#sender?.name].includes(standby)) return;
+      this.close(this.isServed ? null : interrupted('did not start'));
     };
     this.#search = rollCall.suspect(target, leave);
     leave();
@@ -216,8 +220,8 @@ export class Delivery {
     this.#end = { kind: 'end', why };
     this.isJoinable = false;
     this.#unacknowledged = [];
-    const timers = [this.#silence, this.#probe, this.#search, this.#acknowledgeTimer, this.#watch];
-    for (const each of timers) each?.cancel();
+    const timers = [this.#silence, this.#probe, this.#slowStart, this.#acknowledgeTimer];
+    for (const each of [...timers, this.#search, this.#watch]) each?.cancel();
     this.#sender?.probes.streams.delete(this.#sender);
     this.#subscription.close();
     this.#wakeConsumers();
@@ -276,7 +280,7 @@ export class Delivery {
       const hasDeclined = this.target !== null && !this.isServed;
       return this.close(hasDeclined ? null : rejectionOf(message, this.next, this.#source));
     }
-    this.#search?.cancel();
+    this.#slowStart?.cancel();
     if (!this.isServed) this.#watchSender(senderOf(message));
     this.#listen(SILENCE_TIMEOUT_MS);
     this.#probeSenderAfter(FIRST_PROBE_DELAY_MS);
@@ -325,7 +329,7 @@ export class Delivery {
     const { ports, subjects, pin } = this.#source;
     const probes = ports.connection.probesOf(name);
     const onExit = () => this.close(noReply(SENDER_ENDED_MESSAGE));
-    this.#sender = { probes, subject: subjects.infoFrom(pin.channel, name), onExit };
+    this.#sender = { name, probes, subject: subjects.infoFrom(pin.channel, name), onExit };
     probes.streams.add(this.#sender);
   }
 

@@ -196,8 +196,10 @@ async function* readStream<T extends Pick<HeaderJson, 'kind'>>(
  */
 function chooseTarget({ route, pin }: LiveStream, progress: Progress): string | null {
   if (progress.previousTarget !== null) return null;
-  const local = progress.failures === 0 ? route.local : null;
-  if (local !== null || progress.next >= pin.height) return local?.name ?? null;
+  const isStored = progress.next < pin.height;
+  if (progress.failures === 0)
+    return (isStored ? route.targetOf('block') : route.local)?.name ?? null;
+  if (!isStored) return null;
   return route.rollCall.use() ?? (progress.wasLeaderless ? route.leader : null);
 }
 
