@@ -61,7 +61,7 @@ type LeaderView = Pick<LeaderWatch, 'known' | 'isSoleMember' | 'refresh'>;
 
 export interface RouteSources {
   readonly leaders: LeaderView;
-  readonly rollCall: Omit<RollCall, 'noteLeader'>;
+  readonly rollCall: Omit<RollCall, 'noteLeader' | 'repeat'>;
   /** Returns the orderer in this process, if its copy is fit to serve the channel. */
   readonly localOrderer: () => string | null;
 }
