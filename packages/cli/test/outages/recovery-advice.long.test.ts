@@ -196,9 +196,14 @@ describe('member leave', () => {
         : 1;
     start(it, 'orderer2', 'orderer3');
     it.host.respondsFirst = 'orderer2';
-    const { exitCode, text } = await it.run('member leave orderer1 -c trade --dry-run');
-    expect(text).toMatch(/Nothing was deleted.*different history|is a member of trade/);
-    expect(exitCode).not.toBe(0);
+    // Each request of the command can reach either side.
+    for (let round = 0; round < 20; round++) {
+      const { exitCode, text } = await it.run('member leave orderer1 -c trade --dry-run');
+      expect(text).toMatch(
+        /Nothing was deleted.*different (history|config blocks)|is a member of trade/,
+      );
+      expect(exitCode).not.toBe(0);
+    }
   });
 });
 

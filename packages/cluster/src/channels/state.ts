@@ -283,7 +283,11 @@ async function readView(
 
 const readFromAny: SettingsSource = async ({ info }, connection) => {
   const found = await clientOf(info, connection).configuration();
-  if (found.block >= info.configNumber) return found;
+  // After a recovery, a later block may belong to an abandoned history that is still running.
+  const isSameHistory =
+    rankOf(info.term) === 0 ||
+    (found.block === info.configNumber && found.settledBy === info.settledBy);
+  if (found.block >= info.configNumber && isSameHistory) return found;
   const message = `The orderer that answered for ${info.channel} does not have block ${info.configNumber}. Repeat the command.`;
   throw cairnError('NO_ANSWER', { channel: info.channel, message });
 };
