@@ -30,7 +30,8 @@ export const applicationMutants: readonly Mutant[] = [
     does: 'the retry of a read cancels its earlier attempts',
     file: 'packages/client/src/retry/retry.ts',
     find: '#hedge(): void {',
-    replace: '#hedge(): void { for (const open of this.#open) open.cancel(); this.#open.clear();',
+    replace:
+      '#hedge(): void { for (const open of this.#open.keys()) open.cancel(); this.#open.clear();',
   },
   {
     ...slow,
