@@ -216,8 +216,9 @@ describe('while no archive responds', () => {
   test('an orderer that is addressed directly does not query the others', () => {
     cut(['orderer1', 'orderer2']);
     let requested = 0;
-    cluster.clientBus.subscribe(subjects.fetchFrom(CHANNEL, 'orderer3'), () => {
-      requested += 1;
+    cluster.clientBus.subscribe(subjects.fetchFrom(CHANNEL, 'orderer3'), ({ payload }) => {
+      // Members also poll each other for the latest config block.
+      if (Buffer.from(payload).toString() !== 'config') requested += 1;
     });
     expect(read(100, subjects.fetchFrom(CHANNEL, 'orderer1'))).toBe('ARCHIVE_UNREACHABLE');
     expect(requested).toBe(0);
