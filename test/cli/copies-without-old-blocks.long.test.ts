@@ -6,6 +6,8 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { cairn } from '../support/command.ts';
 import { fatal } from '../support/fatal.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { once } from '../support/once.ts';
+import { settled } from '../support/settled.ts';
 import { anyFreePorts, commandsIn, waitUntilIndexed } from './support.ts';
 
 const directory = makeGuardedDirectory('cairn-old-blocks-', { hasDetached: true });
@@ -36,16 +38,13 @@ async function cut(path: string): Promise<void> {
   await disk.close();
 }
 
-/**
- * Returns whether all three orderers are up. Status is expected to report one problem for each:
- * that the orderer has no archive for its pruned blocks.
- */
-const isVoting = async (): Promise<boolean> => {
+/** Status is expected to report only that each orderer has no archive for its pruned blocks. */
+async function expectThreeVoters(): Promise<void> {
+  await settled(dir, { channel: 'small' });
   const { channels } = JSON.parse((await here('status', '-c', 'small', '--json')).stdout);
-  const { up, problems } = channels[0] as { up: number; problems: { message: string }[] };
-  const isExpected = problems.every(({ message }) => message.includes('has no "archive"'));
-  return up === 3 && problems.length === 3 && isExpected;
-};
+  const noArchive = { message: expect.stringContaining('has no "archive"') };
+  expect(channels[0]).toMatchObject({ up: 3, problems: [noArchive, noArchive, noArchive] });
+}
 
 beforeAll(async () => {
   const up = await cairn(['up', '--detach', '--orderers', '3', '--dir', dir, ...anyFreePorts]);
@@ -64,17 +63,20 @@ afterAll(async () => {
   await directory.remove();
 });
 
-test('pruned data verifies without an archive', async () => {
+const verifyAndStart = once(async () => {
   for (const orderer of ORDERERS) {
     const text = await done('verify', '--data', data(orderer));
     expect(text).toMatch(/small: \d+ blocks verified .*, 25\d older ones by their hashes/);
   }
   for (const orderer of ORDERERS) await done('start', orderer);
-  await expect.poll(isVoting, { timeout: 60_000 }).toBe(true);
+  await expectThreeVoters();
   await submit(10, 'new');
-}, 120_000);
+});
+
+test('pruned data verifies without an archive', verifyAndStart, 120_000);
 
 test('a backup of pruned data lacks the pruned blocks, and an orderer that is restored from the backup votes again', async () => {
+  await verifyAndStart();
   const { path, channels, archives } = JSON.parse(await done('backup', 'orderer2', '--json'));
   const lacking = [
     { channel: 'audit', pruned: null },
@@ -94,13 +96,14 @@ test('a backup of pruned data lacks the pruned blocks, and an orderer that is re
   const restored = JSON.parse(await done('restore', path, 'orderer2', '--force', '--json'));
   expect(restored.channels).toMatchObject(lacking);
   await done('start', 'orderer2');
-  await expect.poll(isVoting, { timeout: 60_000 }).toBe(true);
+  await expectThreeVoters();
   await submit(10, 'newer');
   await done('stop', 'orderer2', '--force');
   expect(await done('verify', '--data', data('orderer2'))).toMatch(/small: .* by their hashes/);
 }, 120_000);
 
 test('an orderer with pruned data recovers the channel after the others are lost', async () => {
+  await verifyAndStart();
   for (const orderer of ['orderer1', 'orderer2']) {
     await here('kill', orderer);
     rmSync(data(orderer), { recursive: true });

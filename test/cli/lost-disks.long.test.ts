@@ -10,6 +10,7 @@ import { flipBits, randomBit, readDataFile, regionsOf, seededBelow } from '../su
 import { cairn } from '../support/command.ts';
 import { copyData } from '../support/copy-data.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { settled } from '../support/settled.ts';
 import { anyFreePorts, commandsIn } from './support.ts';
 
 const directory = makeGuardedDirectory('cairn-lost-disks-', { hasDetached: true });
@@ -45,6 +46,7 @@ beforeAll(async () => {
   const up = await cairn(['up', '--detach', '--orderers', '3', '--dir', dir, ...anyFreePorts]);
   expect(up.exitCode, up.stderr).toBe(0);
   await submit(300);
+  await settled(dir);
 }, 90_000);
 
 afterAll(async () => {

@@ -17,7 +17,6 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { ChannelStatus } from '@cairn/client/administration';
 import { decodeSeed, encodeKey, encodeSeed, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { probeNatsServer } from '@cairn/transport';
@@ -28,6 +27,7 @@ import { copyData } from '../support/copy-data.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { findNatsServer } from '../support/nats-server.ts';
+import { settled } from '../support/settled.ts';
 import { until } from '../support/until.ts';
 import { anyFreePorts, commandsIn } from './support.ts';
 
@@ -50,21 +50,10 @@ async function startedCluster(orderers: number, channels: readonly string[] = ['
   const words = ['up', '--detach', '--dir', dir, '--channels-dir', definitions, ...anyFreePorts];
   const first = await cairn([...words, '--orderers', `${orderers}`]);
   expect(first.exitCode, first.stderr).toBe(0);
-  /** A receipt and a leader need only a majority, so another member can still be behind. */
-  const untilInSync = () =>
-    until(
-      'every member responds and has every block',
-      async () => {
-        const { stdout, exitCode } = await commands.here('status', '--json');
-        const isInSync = ({ up, voters, members }: ChannelStatus): boolean =>
-          up === voters && members.every(({ term, lag }) => term !== null && lag === 0);
-        return exitCode === 0 && JSON.parse(stdout).channels.every(isInSync);
-      },
-      60_000,
-    );
   /** Makes a backup outside the cluster directory. */
   const backUp = async (orderer: string): Promise<string> => {
-    await untilInSync();
+    // A receipt needs only a majority, so this member can still be behind.
+    await settled(dir);
     const copy = join(directory.path, `copy-of-${orderer}`);
     const { path } = JSON.parse(await commands.done('backup', orderer, '--json'));
     copyData(path, copy);
@@ -77,7 +66,7 @@ async function startedCluster(orderers: number, channels: readonly string[] = ['
   };
   const submit = async (id: string, channel = 'mychannel') =>
     JSON.parse(await commands.done('submit', '-c', channel, 'x', '--id', id, '--json'));
-  return { ...commands, dir, definitions, up, backUp, wipe, submit, untilInSync };
+  return { ...commands, dir, definitions, up, backUp, wipe, submit };
 }
 
 test.each([1, 3])(
@@ -96,18 +85,14 @@ test.each([1, 3])(
     const status = await here('status');
     expect(status, status.stdout).toMatchObject({ exitCode: 0 });
     expect(await submit('before')).toMatchObject({ block: 1, duplicate: true });
-    const isWhole = async () => {
-      const { channels } = JSON.parse((await here('status', '--json')).stdout);
-      return channels.every(({ up }: { up: number }) => up === count);
-    };
-    await until('all orderers vote', isWhole, 60_000);
+    await settled(cluster.dir);
     expect(await done('recover', '--all', '--yes')).toMatch(/No channels need recovery/);
   },
   300_000,
 );
 
 test('a surviving learner continues alone until the voter returns', async () => {
-  const { done, here, submit, wipe, untilInSync } = await startedCluster(1);
+  const { done, here, submit, wipe, dir } = await startedCluster(1);
   await done('orderer', 'add', 'orderer2');
   await done('member', 'add', 'orderer2', '-c', 'mychannel', '--learner');
   await done('orderer', 'add', 'orderer3');
@@ -116,7 +101,7 @@ test('a surviving learner continues alone until the voter returns', async () => 
   expect(members).toContainEqual({ name: 'orderer3', role: 'learner' });
   await done('orderer', 'remove', 'orderer3');
   await submit('before');
-  await untilInSync();
+  await settled(dir);
   await done('kill', 'orderer1');
   const isKnown = async () => {
     const { channels } = JSON.parse((await here('status', '--json')).stdout);
@@ -195,7 +180,7 @@ test('an orderer on a separate disk can be removed, and a removed member keeps i
 }, 300_000);
 
 test('an orderer with a custom data directory is restored, gets a new key, and is removed', async () => {
-  const { done, dir, backUp, submit, untilInSync } = await startedCluster(3);
+  const { done, dir, backUp, submit } = await startedCluster(3);
   const copy = await backUp('orderer3');
   await done('stop', 'orderer3');
   const moved = join(dir, 'larger-disk');
@@ -207,7 +192,7 @@ test('an orderer with a custom data directory is restored, gets a new key, and i
   await done('start', 'orderer3');
   await done('orderer', 'rotate-key', 'orderer3');
   await submit('with-a-new-key');
-  await untilInSync();
+  await settled(dir);
   expect(await done('verify', '-c', 'mychannel')).toMatch(/the same on all 3/);
   await done('member', 'remove', 'orderer3', '--all');
   await done('orderer', 'remove', 'orderer3');
@@ -225,7 +210,7 @@ test('orderers can be started one at a time after a power failure', async () => 
 }, 300_000);
 
 test('the commands find a NATS server that was restarted by hand', async () => {
-  const { done, here, dir, untilInSync } = await startedCluster(3);
+  const { done, here, dir } = await startedCluster(3);
   const { pid } = JSON.parse(readFileSync(join(dir, 'run', 'nats-server.json'), 'utf8'));
   process.kill(pid, 'SIGKILL');
   const { nats } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
@@ -241,7 +226,7 @@ test('the commands find a NATS server that was restarted by hand', async () => {
   ends.push(async () => {
     await server.kill();
   });
-  await untilInSync();
+  await settled(dir);
   await done('stop', 'orderer3');
   expect(await here('stop', 'orderer2')).toMatchObject({
     exitCode: 1,

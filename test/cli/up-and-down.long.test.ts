@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { cairn, cairnHere } from '../support/command.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { settled } from '../support/settled.ts';
 import { until } from '../support/until.ts';
 import { anyFreePorts, isAlive, startLocalCluster } from './support.ts';
 
@@ -113,11 +114,7 @@ test('"up" starts only stopped processes, creates no channel twice, and restores
   expect(third.stdout).toMatch(/mychannel +led by orderer[12]/);
   const again = await submitKept(dir);
   expect(JSON.parse(again.stdout)).toMatchObject({ status: 200, block: 1, duplicate: true });
-  await until('all three vote again', async () => {
-    const { stdout } = await cairnHere(['status', '--json', '--dir', dir]);
-    const { members, problems } = JSON.parse(stdout).channels[0];
-    return problems.length === 0 && members.length === 3;
-  });
+  await settled(dir);
 
   await cairnHere(['down', '--dir', dir]);
   rmSync(join(dir, 'data'), { recursive: true });

@@ -5,11 +5,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { cairnHere } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
+import { once } from '../support/once.ts';
 import { until } from '../support/until.ts';
 import { type ControlPlane, missingPrograms, startControlPlane } from './support/api-server.ts';
 import type { Manifest } from './support/manifests.ts';
 import { commandsIn } from './support/manual.ts';
-import { once } from './support/once.ts';
 import { enableComponents, prepareOverlay } from './support/overlays.ts';
 
 const skipped = ` (skipped: ${missingPrograms.join(', ')} not installed; run "npm test -- --long --install")`;

@@ -3,9 +3,9 @@
  * moments. A writer would time out if a channel lost its quorum.
  */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { once } from '../support/once.ts';
 import { Deployment, expectCleanDoctor, PACKAGE, STEP_TIMEOUT_MS } from './support/deployment.ts';
 import { whyNoMachines } from './support/machines.ts';
-import { once } from './support/once.ts';
 import { expectReceiptsToHold, type Receipt, writeDuring } from './support/writer.ts';
 
 vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });

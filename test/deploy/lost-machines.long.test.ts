@@ -3,6 +3,7 @@
  * tokens, a learner, a rotated key, a pruned channel, and a channel that only an application knows.
  */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { once } from '../support/once.ts';
 import {
   administrator,
   Deployment,
@@ -11,7 +12,6 @@ import {
 } from './support/deployment.ts';
 import { whyNoMachines } from './support/machines.ts';
 import { commandsIn } from './support/manual.ts';
-import { once } from './support/once.ts';
 import { expectReceiptsToHold, type Receipt, writeDuring } from './support/writer.ts';
 
 vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });

@@ -1,11 +1,11 @@
 /** Installs and maintains a cluster with the manual's commands, on machines with systemd and sshd. */
 
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { once } from '../support/once.ts';
 import { until } from '../support/until.ts';
 import { Deployment, expectCleanDoctor, PACKAGE, STEP_TIMEOUT_MS } from './support/deployment.ts';
 import { whyNoMachines } from './support/machines.ts';
 import { commandsIn } from './support/manual.ts';
-import { once } from './support/once.ts';
 import { expectReceiptsToHold, type Receipt, writeDuring } from './support/writer.ts';
 
 vi.setConfig({ testTimeout: STEP_TIMEOUT_MS, hookTimeout: STEP_TIMEOUT_MS });

@@ -13,10 +13,11 @@ const follower = {
   raft_leader_id: 1,
   raft_term: 2,
   raft_cluster_size: 3,
+  raft_active_nodes: 0,
   channel_relation: 1,
   ledger_height: 5,
 };
-const leader = { ...follower, raft_is_leader: 1 };
+const leader = { ...follower, raft_is_leader: 1, raft_active_nodes: 3 };
 
 /** An orderer's successive replies, of which the last is repeated. Null stands for status 503. */
 type Script = readonly (Partial<typeof follower> | null)[] | 'stopped';
@@ -60,6 +61,15 @@ test.each([
 ])('waits for a member that %s', async (_, before) => {
   const result = await settle([[leader], [follower], [before, before, follower]]);
   expect(result).toEqual({ leader: 'orderer1', height: 5, scrapes: [3, 3, 3] });
+});
+
+test('waits until a member that has lost its disk votes again', async () => {
+  const result = await settle([
+    [{ ...leader, raft_active_nodes: 2 }, leader],
+    [follower],
+    [follower],
+  ]);
+  expect(result.scrapes).toEqual([2, 2, 2]);
 });
 
 test('waits for an election while the members still name a stopped leader', async () => {

@@ -1,7 +1,8 @@
 /**
  * Waits until a cluster has settled after a start or a change.
  *
- * A channel has settled when all its running members know the same leader and have the same height.
+ * A channel has settled when all its running members know the same leader and have the same height,
+ * and the leader counts every running voter as active.
  * Only `/metrics` is read, so waiting needs no login and adds no NATS connection or request.
  */
 import { readFileSync } from 'node:fs';
@@ -37,6 +38,7 @@ interface MemberView {
   readonly term: number;
   readonly height: number;
   readonly voters: number;
+  readonly activeVoters: number;
 }
 
 /** Only a bound against hangs. */
@@ -132,6 +134,7 @@ function viewOf(name: string, samples: Samples, channel: string): MemberView | n
     term: read('raft_term'),
     height: read('ledger_height'),
     voters,
+    activeVoters: read('raft_active_nodes'),
   };
 }
 
@@ -139,6 +142,8 @@ function agreedLeader(members: readonly MemberView[], absentCount: number): Memb
   const leader = members.find(({ isLeader }) => isLeader);
   // A running voter that has not received the channel yet does not know that it is a member.
   if (leader === undefined || members.length + absentCount < leader.voters) return null;
+  // An orderer that has lost its disk follows the leader for a while before it votes again.
+  if (leader.activeVoters + absentCount < leader.voters) return null;
   const isKnown = members.every(
     ({ leaderId, term }) => leaderId === leader.leaderId && term === leader.term,
   );

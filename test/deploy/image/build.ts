@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { checkout } from '../../docs/checkout.ts';
 import { hasProgram } from '../../support/programs.ts';
-import { buildOnce } from '../support/once.ts';
+import { buildOnce } from '../support/build-once.ts';
 
 function findBuilder(): string | null {
   if (process.platform !== 'linux' || process.getuid?.() !== 0) return null;

@@ -2,10 +2,10 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
+import { once } from '../../support/once.ts';
 import { kubectl } from '../../support/programs.ts';
 import { type Machines, startMachines } from '../support/machines.ts';
 import { commandsIn } from '../support/manual.ts';
-import { once } from '../support/once.ts';
 import { imageDirectory } from './build.ts';
 import { Administrator, blocksIn, STEP_TIMEOUT_MS, testProcedures } from './procedures.ts';
 

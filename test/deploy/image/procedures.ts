@@ -1,8 +1,8 @@
 /** The procedures of docs/operations/containers.md that Compose and Kubernetes have in common. */
 import { expect, test } from 'vitest';
+import { once } from '../../support/once.ts';
 import type { Ended } from '../support/machines.ts';
 import { commandsIn } from '../support/manual.ts';
-import { once } from '../support/once.ts';
 
 export const STEP_TIMEOUT_MS = 900_000;
 

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import type { TestContext } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
 import { releaseCache, requireCommit } from '../../releases/released-code.ts';
-import { buildOnce } from './once.ts';
+import { buildOnce } from './build-once.ts';
 
 /** Returns the command's output. The variables that `npm test` sets would redirect a nested npm. */
 export async function runOnHost(cwd: string, command: string, ...words: string[]): Promise<string> {

@@ -9,6 +9,7 @@ import { clusterDirectoryAt, requireOrderer } from '@cairn/cluster';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { cairnProgram, environmentWithoutSettings } from '@cairn/test/support/command';
 import { makeGuardedDirectory } from '@cairn/test/support/guarded-directory';
+import { once } from '@cairn/test/support/once';
 import { OperatorModeNats } from '@cairn/test/support/operator-mode';
 import { OrdererProcess } from '@cairn/test/support/orderer-process';
 import { cairn } from '@cairn/test/support/session';
@@ -117,9 +118,10 @@ afterAll(async () => {
   await directory.remove();
 });
 
-test.each(steps.map((step) => [step.line, step] as const))(
-  'cairn %s',
-  async (_, step) => {
+/** Each step builds on the previous one. */
+const story: readonly (() => Promise<void>)[] = steps.map((step, index) =>
+  once(async () => {
+    await story[index - 1]?.();
     // Started late, because the commands of the other cluster would discover it.
     if (step.isOfAcme && !orderers.has('acme-1')) await start('acme-1', ACME);
     const { exitCode, out, notes } = await run(step.line, step.isOfAcme ? ACME : OWNER);
@@ -129,13 +131,23 @@ test.each(steps.map((step) => [step.line, step] as const))(
     expect(text).not.toMatch(/cairn(\.js)? up\b/);
     if (step.saveAs !== undefined) writeFileSync(at(step.saveAs), out);
     for (const action of step.after ?? []) await act(action);
-  },
+  }),
+);
+
+const logAfterStory = once(async () => {
+  await story.at(-1)!();
+  return nats.server.log();
+});
+
+test.each(steps.map(({ line }, index) => [line, story[index]!] as const))(
+  'cairn %s',
+  (_, runStep) => runStep(),
   180_000,
 );
 
-test('the server has denied no subject and no login', () => {
-  expect(nats.server.log()).not.toMatch(/violation|authentication error/i);
-});
+test('the server has denied no subject and no login', async () => {
+  expect(await logAfterStory()).not.toMatch(/violation|authentication error/i);
+}, 180_000);
 
 test("doctor accepts an orderer's credentials, whichever login is exported", async () => {
   const { out } = await onMachine('orderer1', 'doctor', {

@@ -1,19 +1,11 @@
-/** Shares expensive work between the tests of a file, or between the files of a run. */
+/** Shares expensive work between the files of a run. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { makeGuardedDirectory } from '../../support/guarded-directory.ts';
+import { once } from '../../support/once.ts';
 import { until } from '../../support/until.ts';
 
 const BUILD_TIMEOUT_MS = 900_000;
-
-/**
- * Returns a function that runs `step` on its first call. A test that needs the effect of another test
- * calls that test's step, so that it also passes when it runs alone.
- */
-export function once<Result>(step: () => Promise<Result>): () => Promise<Result> {
-  let result: Promise<Result> | undefined;
-  return () => (result ??= step());
-}
 
 /** `npm test` provides one directory for all files. Without it, each file builds for itself. */
 const findBuildDirectory = once(
