@@ -85,8 +85,9 @@ groups:
           clamp_min(timestamp(up offset 10s), time() - 90)
             and on (job, instance)
           (cairn_build_info or cairn_http_auth_unavailable or cairn_postgres_working)
-      # 1 for each orderer and channel, with the `ledger` label. Orderers before 0.4 do not export
-      # that label. A forked copy does not represent its channel, unless every history has stopped.
+      # 1 for each current member of a channel, with the `ledger` label. Orderers before 0.4 do not
+      # export that label. A former member's copy has neither a size nor a verdict. A forked copy does
+      # not represent its channel, unless every history has stopped.
       - record: cairn:member
         expr: |
           (
@@ -97,7 +98,11 @@ groups:
             (0 * (cairn:member > 0) unless ignoring (ledger) (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff))
           )
             unless ignoring (ledger)
-          (cairn_channel_forked == 1 unless ignoring (code) cairn_channel_health_cause{code="RECOVERIES_TIED"})
+          (
+            (cairn_raft_cluster_size == 0 unless cairn_channel_health)
+              or
+            (cairn_channel_forked == 1 unless ignoring (code) cairn_channel_health_cause{code="RECOVERIES_TIED"})
+          )
       # The problems that each member reports. A follower relays those of its leader.
       - record: cairn:problem
         expr: |
@@ -107,8 +112,7 @@ groups:
       # The verdict of a channel that is not healthy, on each member that determines it. If any members
       # have a leader, they decide, even if they run 0.9 and report no verdict. A member without NATS
       # reports "unknown" (2), but if half of the voters do, the channel is unavailable (3). A known
-      # channel that no member reports is "unknown", and has no `instance`. A removed member's copy
-      # has neither a size nor a verdict, and does not count.
+      # channel that no member reports is "unknown", and has no `instance`.
       - record: cairn:channel_unhealthy
         expr: |
           (
@@ -323,7 +327,7 @@ groups:
       - alert: CairnManyLeaderChanges
         # Counts changes of the election time that the leader reports, which a follower's restart or
         # reconnect does not affect. Leadership transfers, as during an upgrade, cause no pause and
-        # are not counted.
+        # are not counted, even if the member that took over has since been removed.
         expr: |
           changes(
             max by (job, namespace, cluster, channel, ledger) (
@@ -332,7 +336,10 @@ groups:
             )[15m:15s]
           )
             - (
-              sum by (job, namespace, cluster, channel, ledger) (round(increase(cairn_raft_handovers_total[15m])) * ignoring (ledger) group_left (ledger) cairn:member)
+              sum by (job, namespace, cluster, channel, ledger) (
+                round(increase(cairn_raft_handovers_total[15m]))
+                  * ignoring (ledger) group_left (ledger) (cairn:member or ignoring (ledger) cairn_channel_info)
+              )
                 or
               0 * group by (job, namespace, cluster, channel, ledger) (cairn:member)
             )
@@ -462,9 +469,10 @@ groups:
             rate(cairn_submit_refused_total{code!~".*_CONFLICT|ID_PENDING|NOT_LEADER|STOPPING|FROZEN|CHANNEL_REMOVED|CHANNEL_MISMATCH"}[2m])
           )
       # Failures must outnumber the commits, duplicates and conflicts. Every member counts the commits,
-      # so the result is also right if only a follower is scraped. The minimum of five failures in the
-      # window ignores stray requests to an idle channel. Each failed retry counts, and so does
-      # OUTCOME_UNKNOWN, although such a transaction may still be committed.
+      # so the result is also right if only a follower is scraped. A member that is catching up counts
+      # old commits, and is ignored. The minimum of five failures in the window ignores stray requests
+      # to an idle channel. Each failed retry counts, and so does OUTCOME_UNKNOWN, although such a
+      # transaction may still be committed.
       - alert: CairnSubmissionsFailing
         expr: |
           sum by (job, namespace, cluster, channel, ledger) (cairn:submit_failures:rate2m * ignoring (ledger) group_left (ledger) cairn:member)
@@ -472,7 +480,7 @@ groups:
             >
           max by (job, namespace, cluster, channel, ledger) (
             (
-              rate(cairn_ledger_transactions_total[2m])
+              (rate(cairn_ledger_transactions_total[2m]) unless cairn_ledger_behind_blocks > 64)
                 + rate(cairn_ledger_duplicates_total[2m])
                 + sum without (code) (rate(cairn_submit_refused_total{code=~".*_CONFLICT"}[2m]))
             )

@@ -9,14 +9,16 @@
 groups:
   - name: fabric-consensus
     rules:
-      - record: consensus_etcdraft_is_leader
-        expr: cairn_raft_is_leader
+      # Selects the current members for the next rules. A former member that keeps its copy reports a
+      # size of 0, and a forked copy reports the values of an abandoned history.
       - record: consensus_etcdraft_cluster_size
-        expr: cairn_raft_cluster_size
+        expr: cairn_raft_cluster_size > 0 unless cairn_channel_forked == 1
+      - record: consensus_etcdraft_is_leader
+        expr: cairn_raft_is_leader and consensus_etcdraft_cluster_size
       - record: consensus_etcdraft_active_nodes
-        expr: cairn_raft_active_nodes
+        expr: cairn_raft_active_nodes and consensus_etcdraft_cluster_size
       - record: consensus_etcdraft_committed_block_number
-        expr: cairn_ledger_height - 1
+        expr: cairn_ledger_height - 1 and consensus_etcdraft_cluster_size
       - record: consensus_etcdraft_leader_changes
         expr: cairn_raft_leader_changes_total
       - record: consensus_etcdraft_proposal_failures

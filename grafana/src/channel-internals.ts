@@ -1,8 +1,10 @@
 /** The collapsed rows of the channel dashboard. */
 import { badFromOne, statusWords, yesOrNo } from './colors.ts';
-import { clusterSize, unlessForked, votersUp } from './health.ts';
+import { unchecked } from './current.ts';
+import { clusterSize, votersUp } from './health.ts';
 import { failedInStep, overStep } from './history.ts';
 import type { Section } from './layout.ts';
+import { ofMembers, uncheckedMembers } from './membership.ts';
 import { graph, stat, timeline } from './panels.ts';
 import {
   countEvents,
@@ -23,7 +25,8 @@ const height = ofChannel('cairn_ledger_height');
 const each = '{{instance}}';
 /** Each member's state, or -1 if a scrape of the member failed during the step. */
 const orDown = (states: string): string =>
-  `${maxBy(['instance'], failedInStep)} - 1 and on (instance) last_over_time(${height}[1d]) or ${maxBy(['instance'], states)}`;
+  `${maxBy(['instance'], failedInStep)} - 1 and on (instance) last_over_time(${ofChannel('cairn_raft_cluster_size')}[1d]) > 0 or ${maxBy(['instance'], states)}`;
+const knowsLeader = `${overStep('min', ofChannel('cairn_raft_leader_id'))} > bool 0`;
 const countEventsInRange = (counter: Parameters<typeof ofChannel>[0]): string =>
   `sum(increase(${ofChannel(counter)}[$__range]))`;
 
@@ -35,10 +38,10 @@ const members: Section = {
       id: 18,
       title: 'Knows a leader',
       description:
-        'Red while the orderer is down or knows no leader. A single red orderer is disconnected. If most are red, the channel has no leader.',
+        'Red while a member is down or knows no leader. A single red member is disconnected. If most are red, the channel has no leader.',
       width: 8,
       unit: 'short',
-      queries: [[orDown(`${overStep('min', ofChannel('cairn_raft_leader_id'))} > bool 0`), each]],
+      queries: [[orDown(`${knowsLeader} and ${uncheckedMembers}`), each]],
       mappings: [yesOrNo],
     }),
     graph({
@@ -96,11 +99,11 @@ const chain: Section = {
       unit: 'short',
       queries: [
         [
-          `${perChannel(unlessForked(height))} - ${perChannel(unlessForked(ofChannel('cairn_ledger_certified_height')))}`,
+          `${perChannel(ofMembers(height))} - ${perChannel(`${unchecked(ofChannel('cairn_ledger_certified_height'))} and ${uncheckedMembers}`)}`,
           '{{channel}}',
         ],
         [
-          `min by (channel) ${unlessForked(ofChannel('cairn_ledger_uncertified_seconds'))}`,
+          `min by (channel) ${ofMembers(ofChannel('cairn_ledger_uncertified_seconds'))}`,
           '{{channel}}, seconds',
         ],
       ],
@@ -246,7 +249,7 @@ const archive: Section = {
       width: 24,
       unit: 'short',
       queries: [
-        [`min by (channel) ${unlessForked(ofChannel('cairn_archive_height'))}`, 'archived'],
+        [`min by (channel) ${ofMembers(ofChannel('cairn_archive_height'))}`, 'archived'],
         [perOrderer(ofChannel('cairn_archive_kept_block')), '{{instance}} from'],
       ],
       noData: 'The channel reports no archive.',

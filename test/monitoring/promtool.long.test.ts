@@ -28,23 +28,34 @@ test.skipIf(!hasPromtool)('every rule passes its unit test', { timeout: 600_000 
 });
 
 const steady = { height: '900+5x60', transactions_total: '500+5x60' };
+const restored = { height: '900+0x40 700+0x20', transactions_total: '0+0x60', size: '3x40 0x20' };
 
 test.skipIf(!hasPromtool).each([
   ['a quiet channel', [{ height: '50+0x40 51+0x20', transactions_total: '50+0x40 51+0x20' }]],
   ['a new channel', [{ height: '1+0x40 2+0x20', transactions_total: '0+0x40 1+0x20' }]],
   ['a restarted member', [steady, { ...steady, transactions_total: '500+5x40 0+5x20' }]],
-  ['a restored member', [steady, { height: '900+0x40 700+0x20', transactions_total: '0+0x60' }]],
+  ['a restored member', [steady, restored]],
 ])('blocks of one transaction give equal rates of blocks and transactions for %s', (_, members) => {
   const panel = dashboards
     .flatMap(panelsOf)
     .find(({ title }) => title === 'Transactions and blocks')!;
   const [transactions, blocks] = panel.targets!.map(({ expr }) => fillVariables(expr));
-  const series = members.flatMap((metrics, at) =>
-    Object.entries(metrics).map(([name, values]) => ({
-      series: `cairn_ledger_${name}{job="cairn",instance="orderer${at}",channel="mychannel"}`,
-      values,
-    })),
-  );
+  const series = members.flatMap((member, at) => {
+    const target = `job="cairn",instance="orderer${at}"`;
+    const metrics = {
+      cairn_ledger_height: member.height,
+      cairn_ledger_transactions_total: member.transactions_total,
+      cairn_raft_cluster_size: 'size' in member ? member.size : '3x60',
+      cairn_raft_leader_id: '1x60',
+    };
+    return [
+      { series: `up{${target}}`, values: '1x60' },
+      ...Object.entries(metrics).map(([name, values]) => ({
+        series: `${name}{${target},channel="mychannel"}`,
+        values,
+      })),
+    ];
+  });
   const checks = ['212s', '242s', '272s'].map((time) => ({
     expr: `round(sum(${blocks}) / sum(${transactions}), 0.001)`,
     eval_time: time,

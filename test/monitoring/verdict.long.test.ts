@@ -70,6 +70,7 @@ describe.skipIf(!hasPromtool)("a channel's verdict", () => {
 
 test.skipIf(!hasPromtool)('"Blocks to certify" counts blocks before they are overdue', () => {
   const members = [5, 7].map((certifiedHeight) => ({
+    cairn_raft_cluster_size: 3,
     cairn_ledger_height: 10,
     cairn_ledger_certified_height: certifiedHeight,
     cairn_ledger_uncertified_seconds: 0,

@@ -35,12 +35,12 @@ export const queryNotes = `
 |---|---|
 | \`consensus_etcdraft_is_leader>0\` | The leader of each channel |
 | \`consensus_etcdraft_cluster_size{channel="mychannel"}\` | The number of voters, whether or not they are running |
-| \`count(consensus_etcdraft_is_leader{channel="mychannel"})\` | The number of running members |
+| \`count(consensus_etcdraft_is_leader{channel="mychannel"})\` | The number of running members, including learners |
 | \`max by (channel) (cairn_raft_active_nodes)\` | The number of voters that the leader considers active |
 | \`cairn_channel_health\` | Each member's verdict: 0 healthy, 1 degraded, 2 unknown, 3 unavailable |
 | \`cairn_channel_health_cause{code="NO_QUORUM"}\` | The members that see no quorum. The supplied alert \`CairnChannelUnavailable\` covers a lost quorum. |
 | \`sum by (channel) (cairn_raft_is_leader)\` | The number of leaders, which should always be 1 |
-| \`quantile by (channel) (0.5, rate(cairn_ledger_transactions_total[1m]))\` | Transactions per second. The query takes the median because every member counts every transaction. |
+| \`sum by (channel) (rate(cairn_submit_seconds_count[1m]))\` | Transactions per second, if the leader is scraped. Unlike \`cairn_ledger_transactions_total\`, this excludes catch-up. |
 
 ## Dashboards and rules
 

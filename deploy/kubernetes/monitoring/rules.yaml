@@ -62,7 +62,11 @@ spec:
               (0 * (cairn:member > 0) unless ignoring (ledger) (cairn_channel_info unless timestamp(cairn_channel_info) < ignoring (channel, ledger) group_left () cairn:cutoff))
             )
               unless ignoring (ledger)
-            (cairn_channel_forked == 1 unless ignoring (code) cairn_channel_health_cause{code="RECOVERIES_TIED"})
+            (
+              (cairn_raft_cluster_size == 0 unless cairn_channel_health)
+                or
+              (cairn_channel_forked == 1 unless ignoring (code) cairn_channel_health_cause{code="RECOVERIES_TIED"})
+            )
         - record: cairn:problem
           expr: |
             (cairn_channel_problem unless timestamp(cairn_channel_problem) < ignoring (channel, code, member, severity) group_left () cairn:cutoff)
@@ -266,7 +270,10 @@ spec:
               )[15m:15s]
             )
               - (
-                sum by (job, namespace, cluster, channel, ledger) (round(increase(cairn_raft_handovers_total[15m])) * ignoring (ledger) group_left (ledger) cairn:member)
+                sum by (job, namespace, cluster, channel, ledger) (
+                  round(increase(cairn_raft_handovers_total[15m]))
+                    * ignoring (ledger) group_left (ledger) (cairn:member or ignoring (ledger) cairn_channel_info)
+                )
                   or
                 0 * group by (job, namespace, cluster, channel, ledger) (cairn:member)
               )
@@ -386,7 +393,7 @@ spec:
               >
             max by (job, namespace, cluster, channel, ledger) (
               (
-                rate(cairn_ledger_transactions_total[2m])
+                (rate(cairn_ledger_transactions_total[2m]) unless cairn_ledger_behind_blocks > 64)
                   + rate(cairn_ledger_duplicates_total[2m])
                   + sum without (code) (rate(cairn_submit_refused_total{code=~".*_CONFLICT"}[2m]))
               )
@@ -785,14 +792,14 @@ spec:
             runbook_url: docs/operations/alerts.md#cairnfabriccertificateexpires
     - name: fabric-consensus
       rules:
-        - record: consensus_etcdraft_is_leader
-          expr: cairn_raft_is_leader
         - record: consensus_etcdraft_cluster_size
-          expr: cairn_raft_cluster_size
+          expr: cairn_raft_cluster_size > 0 unless cairn_channel_forked == 1
+        - record: consensus_etcdraft_is_leader
+          expr: cairn_raft_is_leader and consensus_etcdraft_cluster_size
         - record: consensus_etcdraft_active_nodes
-          expr: cairn_raft_active_nodes
+          expr: cairn_raft_active_nodes and consensus_etcdraft_cluster_size
         - record: consensus_etcdraft_committed_block_number
-          expr: cairn_ledger_height - 1
+          expr: cairn_ledger_height - 1 and consensus_etcdraft_cluster_size
         - record: consensus_etcdraft_leader_changes
           expr: cairn_raft_leader_changes_total
         - record: consensus_etcdraft_proposal_failures

@@ -74,6 +74,8 @@ tests:
         values: "1x100"
       - series: 'cairn_raft_cluster_size{job="cairn",instance="orderer1",channel="left"}'
         values: "3 3 0x98"
+      - series: 'cairn_channel_info{job="cairn",instance="orderer2",channel="left",ledger="left"}'
+        values: "1x100"
       - series: 'cairn_channel_info{job="cairn",instance="orderer1",channel="other",ledger="other"}'
         values: "1x100"
       - series: 'cairn_raft_cluster_size{job="cairn",instance="orderer1",channel="other"}'
