@@ -8,7 +8,11 @@ export { announceChannel } from './administer/bootstrap.ts';
 export { rejectIfRemoved } from './administer/inspect-channels.ts';
 export { placeChannel, siteRisk } from './administer/placement.ts';
 export { withProblems } from './administer/status/channel-status.ts';
-export { longestOf, recoverCommand } from './administer/status/fenced-copies.ts';
+export {
+  longestOf,
+  recoverCommand,
+  representativesAmong,
+} from './administer/status/fenced-copies.ts';
 export { canFormQuorum, hasVote, isNeeded } from './administer/status/guards.ts';
 export {
   awaitsConsent,
@@ -17,7 +21,13 @@ export {
   isCatchingUp,
   newestReply,
 } from './administer/status/members.ts';
-export { describeProblem, isFork } from './administer/status/problems.ts';
+export {
+  describeProblem,
+  disputeProblems,
+  isDispute,
+  isFork,
+} from './administer/status/problems.ts';
+export { areRivalLeaders, opponentsOf } from './administer/status/two-histories.ts';
 export { discoverCluster, requireDiscovery } from './administer/survey.ts';
 export { rejectConditions } from './compat/released-options.ts';
 export { connectTarget, mayAdminister, permittedUser } from './connect/connect-target.ts';

@@ -1,5 +1,6 @@
 /** Follows the steps that `cairn recover` prints, and undoes recoveries, in virtual time. */
-import { publicKeyOf } from '@cairn/cluster';
+import type { ClusterStatus } from '@cairn/client/administration';
+import { clientName, publicKeyOf, readChannelState, withClusterUser } from '@cairn/cluster';
 import { describe, expect, test } from 'vitest';
 import { Deployment, type Layout, ownerOf } from './deployment.ts';
 import { CommandKilled } from './virtual-host.ts';
@@ -41,6 +42,16 @@ async function expectFullStrength(it: Deployment, names: readonly string[]): Pro
 const savedOn = (it: Deployment, name: string): number => it.host.evidence.get(name)?.length ?? 0;
 const isForked = (it: Deployment, name: string): boolean =>
   it.host.orderer(name)!.channel('trade')?.problem?.code === 'CHANNEL_FORKED';
+
+/** Only a command reaches both orderer1 and the others, so each side can have a leader. */
+function separateFirst(it: Deployment): void {
+  it.host.delayMs = (from, to) =>
+    from?.startsWith('orderer') &&
+    to.startsWith('orderer') &&
+    (from === 'orderer1') !== (to === 'orderer1')
+      ? null
+      : 1;
+}
 
 const ABANDONED = 12;
 
@@ -187,22 +198,191 @@ describe('member leave', () => {
     it.host.kill('orderer2', 'orderer3');
     it.startOrderer('orderer1');
     await recover(it);
-    // Only the command reaches both sides, so each has a leader.
-    it.host.delayMs = (from, to) =>
-      from?.startsWith('orderer') &&
-      to.startsWith('orderer') &&
-      (from === 'orderer1') !== (to === 'orderer1')
-        ? null
-        : 1;
+    separateFirst(it);
     start(it, 'orderer2', 'orderer3');
     it.host.respondsFirst = 'orderer2';
     // Each request of the command can reach either side.
     for (let round = 0; round < 20; round++) {
       const { exitCode, text } = await it.run('member leave orderer1 -c trade --dry-run');
       expect(text).toMatch(
-        /Nothing was deleted.*different (history|config blocks)|is a member of trade/,
+        /Nothing was deleted.*(different (history|config blocks)|two histories)|is a member of trade/,
       );
       expect(exitCode).not.toBe(0);
+    }
+  });
+});
+
+describe('two histories', () => {
+  const copyOn = (it: Deployment, name: string) => it.host.orderer(name)!.channel('trade')!;
+  const healthOn = (it: Deployment, name: string) =>
+    it.host.orderer(name)!.healthOf('trade')!.health;
+  /** The seed that replaces the directory's own as the administrator. */
+  const successor = (it: Deployment) => it.directory().signingSeed('orderer5');
+
+  async function statusOf(it: Deployment) {
+    const { exitCode, out } = await it.run('status -c trade --json');
+    return { exitCode, ...(JSON.parse(out) as ClusterStatus).channels[0]! };
+  }
+
+  /** Runs the first command in the next step, with the key that it asks for. */
+  async function follow(it: Deployment, pattern = /"cairn (member add [^"]+)"/, more = '') {
+    const [, command] = pattern.exec((await statusOf(it)).problems[0]!.nextStep)!;
+    return await it.must(`${command} --sign-with ${successor(it)}${more}`);
+  }
+
+  /** Recovers on orderer1 with a key that the others, now down, have retired without it. */
+  async function recoverWithRetiredKey(meanwhile?: string) {
+    const it = await Deployment.start('oneOwner');
+    it.wait(2_000);
+    const from = copyOn(it, 'orderer1').height;
+    it.host.kill('orderer1');
+    it.wait(5_000);
+    if (meanwhile !== undefined) await it.must(meanwhile);
+    const signers = `-c trade --sign-with {seed},${successor(it)}`;
+    await it.must(`admin add ${publicKeyOf(successor(it))} ${signers}`);
+    await it.must(`admin remove ${publicKeyOf(it.expand('{seed}'))} ${signers}`);
+    await submit(it, 'kept');
+    it.wait(3_000);
+    it.host.kill('orderer2', 'orderer3');
+    it.startOrderer('orderer1');
+    await recover(it);
+    for (let count = 0; count < 8; count++) await submit(it, `void-${count}`);
+    return { it, from };
+  }
+
+  async function expectHealed(it: Deployment, names: readonly string[]): Promise<void> {
+    it.wait(6_000);
+    expect(await statusOf(it)).toMatchObject({ exitCode: 0, verdict: 'healthy', problems: [] });
+    for (const name of names) expect(healthOn(it, name).problems).toEqual([]);
+    await expectFullStrength(it, names);
+  }
+
+  test.each([
+    ['a member', undefined],
+    ['a former member', 'member remove orderer1 -c trade'],
+  ])(
+    'are reported if %s has an unapproved recovery, and the next step ends it',
+    async (_, line) => {
+      const { it, from } = await recoverWithRetiredKey(line);
+      start(it, 'orderer2', 'orderer3');
+      it.wait(5_000);
+      const { height, leaderName: leader } = copyOn(it, 'orderer2');
+      const abandoned = copyOn(it, 'orderer1').height - from;
+      for (const first of ['orderer1', 'orderer2']) {
+        it.host.respondsFirst = first;
+        const status = await statusOf(it);
+        expect(status).toMatchObject({ exitCode: 4, cause: 'TWO_HISTORIES', leader, height });
+        expect(status.problems[0]!.members).toEqual(['orderer1']);
+        expect(await it.must('admin list -c trade')).toContain(publicKeyOf(successor(it)));
+      }
+      const sides = /orderer2, orderer3 \(leader orderer[23].*orderer1 \(leader orderer1/;
+      expect(await it.examine()).toMatch(sides);
+      const { text } = await it.run('status -c trade');
+      expect(text).toMatch(sides);
+      expect(text.match(/Next step/g)).toHaveLength(1);
+      expect(healthOn(it, 'orderer1')).toMatchObject({ verdict: 'unknown', leader: null });
+      expect(healthOn(it, 'orderer2').cause).toBe('RECOVERY_IGNORED');
+
+      it.host.respondsFirst = 'orderer1';
+      await it.must(`member add orderer1 -c trade --dry-run --sign-with ${successor(it)}`);
+      expect(copyOn(it, 'orderer1').isLeader).toBe(true);
+      expect(await follow(it)).toContain(`abandoned blocks ${from} to ${from + abandoned - 1}`);
+      expect(savedOn(it, 'orderer1')).toBe(abandoned);
+      await expectHealed(it, ['orderer1', 'orderer2', 'orderer3']);
+    },
+  );
+
+  test('become one again if the unapproved history has several members', async () => {
+    const { it, from } = await recoverWithRetiredKey();
+    await it.must('member add orderer4 -c trade');
+    start(it, 'orderer2', 'orderer3');
+    it.wait(5_000);
+    const abandoned = copyOn(it, 'orderer1').height - from;
+    await follow(it);
+    expect([savedOn(it, 'orderer1'), savedOn(it, 'orderer4')]).toEqual([abandoned, abandoned]);
+    await expectHealed(it, ['orderer1', 'orderer2', 'orderer3', 'orderer4']);
+  });
+
+  test('stay reported while the orderer with the unapproved recovery is down', async () => {
+    const { it } = await recoverWithRetiredKey();
+    start(it, 'orderer2', 'orderer3');
+    it.host.kill('orderer1');
+    it.wait(60_000);
+    const { cause, problems } = await statusOf(it);
+    expect(cause).toBe('RECOVERY_IGNORED');
+    expect(problems[0]!.nextStep).toContain('start orderer1, and run "cairn member add orderer1');
+    it.startOrderer('orderer1');
+    await it.must(`member add orderer1 -c trade --sign-with ${successor(it)}`);
+    await expectHealed(it, ['orderer1', 'orderer2', 'orderer3']);
+  });
+
+  test('become one again if the approved history has lost its majority', async () => {
+    const { it } = await recoverWithRetiredKey();
+    start(it, 'orderer2');
+    const { height } = copyOn(it, 'orderer2');
+    expect(await statusOf(it)).toMatchObject({ exitCode: 4, leader: null, height });
+    await follow(it, /"cairn (recover [^"]+)"/, ' --yes');
+    it.wait(5_000);
+    await follow(it);
+    it.startOrderer('orderer3');
+    await it.must(`member add orderer3 -c trade --sign-with ${successor(it)}`);
+    await expectHealed(it, ['orderer1', 'orderer2', 'orderer3']);
+  });
+
+  test('cannot be ended by a policy that keys retired since the recovery have approved', async () => {
+    const { it } = await recoverWithRetiredKey();
+    await it.must('admin remove {formerKey} -c trade');
+    start(it, 'orderer2', 'orderer3');
+    it.wait(5_000);
+    expect(await statusOf(it)).toMatchObject({ cause: 'TWO_HISTORIES', leader: null });
+    const { bootstrap } = it.host.orderer('orderer1')!;
+    bootstrap.stopUnapproved('trade', it.channelId, () => {});
+    it.wait(1_000);
+    expect(copyOn(it, 'orderer1').isLeader).toBe(true);
+  });
+
+  test('that cannot reach each other block every change, until they are reconnected', async () => {
+    const { it } = await abandonBlocks();
+    const { delayMs } = it.host;
+    separateFirst(it);
+    start(it, 'orderer2', 'orderer3');
+    it.wait(5_000);
+    for (const first of ['orderer1', 'orderer2']) {
+      it.host.respondsFirst = first;
+      const status = await statusOf(it);
+      expect(status).toMatchObject({ exitCode: 4, cause: 'TWO_HISTORIES', leader: null });
+      expect(status.problems).toHaveLength(1);
+      expect((await it.run('channel freeze -c trade')).text).toContain('has two histories');
+    }
+    expect(it.copies.some(({ config }) => config.frozen)).toBe(false);
+    it.host.delayMs = delayMs;
+    it.wait(10_000);
+    expect((await statusOf(it)).cause).toBe('CHANNEL_FORKED');
+    await it.must('member add orderer2,orderer3 -c trade');
+    expect(savedOn(it, 'orderer2')).toBe(ABANDONED);
+    await expectHealed(it, ['orderer1', 'orderer2', 'orderer3']);
+  });
+
+  test('never lend their settings to each other, even if neither lists the other', async () => {
+    const it = await Deployment.start('oneOwner');
+    it.host.kill('orderer1');
+    it.wait(5_000);
+    await it.must('member remove orderer1 -c trade');
+    it.wait(3_000);
+    it.host.kill('orderer2', 'orderer3');
+    it.startOrderer('orderer1');
+    await recover(it);
+    await it.must('member remove orderer2,orderer3 -c trade');
+    for (const word of ['freeze', 'unfreeze', 'freeze']) await it.must(`channel ${word} -c trade`);
+    separateFirst(it);
+    start(it, 'orderer2', 'orderer3');
+    for (let round = 0; round < 20; round++) {
+      const state = await it.host.drive(
+        withClusterUser(it.directory(), clientName, (connection) =>
+          readChannelState('trade', connection, { waitMs: 0 }),
+        ),
+      );
+      if (state.kind !== 'unknown') expect(state.config.frozen).toBe(state.info.frozen);
     }
   });
 });

@@ -27,8 +27,9 @@ import {
 import { hasCode } from '../verify/fork-error.ts';
 import { requestOnce } from './requests.ts';
 import { clusterStatus } from './status/cluster-status.ts';
-import { areAllFenced, recoveredOrderers } from './status/fenced-copies.ts';
+import { isUnrepresented, recoveredOrderers } from './status/fenced-copies.ts';
 import { newestReply } from './status/members.ts';
+import { opponentsOf } from './status/two-histories.ts';
 import type { ChannelAnswers, ClusterStatus, InfoAnswer } from './status/types.ts';
 
 /** The connection and timeout for status queries. */
@@ -189,12 +190,14 @@ export async function surveyChannel(
 
 /**
  * A lagging orderer does not list newer members, which would then be reported as down. Fenced copies
- * do not know the members, but any orderer that they name may have the current history.
+ * do not know the members, but any orderer that they name may have the current history. The
+ * other side of a dispute need not be a member.
  */
 function orderersNamedIn(answers: readonly InfoAnswer[]): string[] {
-  if (!areAllFenced(answers)) return participantsIn(newestReply(answers)?.info);
-  const listed = answers.flatMap(({ info }) => participantsIn(info));
-  return [...new Set([...recoveredOrderers(answers), ...listed])];
+  const listed = isUnrepresented(answers)
+    ? [...recoveredOrderers(answers), ...answers.flatMap(({ info }) => participantsIn(info))]
+    : participantsIn(newestReply(answers)?.info);
+  return [...new Set([...listed, ...answers.flatMap(({ info }) => opponentsOf(info))])];
 }
 
 /** A removed member is still a voter until its replacement is ready. */

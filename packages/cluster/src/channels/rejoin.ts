@@ -2,7 +2,7 @@
  * Lets a member whose copy has forked rejoin its channel, as part of adding that member.
  *
  * Invariant: a copy is replaced only if its own orderer reports the fork, and a confirmed leader has
- * a history that ranks at least as high. Every step follows from the orderer's state, so a repeated
+ * a history that ranks at least as high, or that orderer admits that its recovery is unapproved. Every step follows from the orderer's state, so a repeated
  * command continues where an interrupted one stopped.
  */
 
@@ -44,7 +44,8 @@ function requireLeadingHistory(
   { orderer: leader, channel, info }: ConfirmedState,
   copy: CopyView | null,
 ): void {
-  if (copy === null || rankOf(copy.info.term) <= rankOf(info.term)) return;
+  if (copy === null || copy.info.ignoredBy !== undefined) return;
+  if (rankOf(copy.info.term) <= rankOf(info.term)) return;
   throw rejected(
     `${copy.orderer} keeps its copy of ${channel}, because it knows of a recovery that the leader ${leader} lacks. Run "cairn status -c ${channel}" to compare the two histories.`,
   );
@@ -64,6 +65,7 @@ export async function inspectFork(
     if (reply?.fork === 'saving') return { fork: describeFork(name, null, context) };
     if (reply?.channelId !== state.channelId || reply.withdrawn) return { fork: null };
     const copy = await viewCopy(name, state, context);
+    if (reply.unapproved) return { fork: describeFork(name, copy, context) };
     if (reply.fork === 'stopped') {
       requireLeadingHistory(state, copy);
       const fork = describeFork(name, copy, context);
@@ -101,8 +103,9 @@ export class Rejoins {
   }
 
   /** Acts on an orderer's latest reply. Without a confirmed leader, it waits for the next one. */
-  async advance({ orderer, fork, channelId }: JoinReply, state: KnownState): Promise<void> {
+  async advance(reply: JoinReply, state: KnownState): Promise<void> {
     const context = this.#context;
+    const { orderer, fork, channelId } = await this.#stopIfUnapproved(reply, state);
     const { channel, info } = state;
     if (fork === undefined || state.kind !== 'confirmed') return;
     if (fork === 'saving' && this.#forks.has(orderer)) return;
@@ -118,6 +121,25 @@ export class Rejoins {
     }
     this.#forks.set(orderer, describeFork(orderer, copy, context));
     this.#awaitedHeights.set(orderer, info.height);
+  }
+
+  /** Returns the orderer's reply once its copy has stopped, which fixes the blocks to abandon. */
+  async #stopIfUnapproved(reply: JoinReply, state: KnownState): Promise<JoinReply> {
+    const { orderer, channel, channelId, fork, unapproved } = reply;
+    if (!unapproved || fork !== undefined) return reply;
+    if (state.kind !== 'confirmed' || channelId !== state.channelId) return reply;
+    const { patient, observer } = this.#context;
+    observer.onProgress(`${channel}: stopping the unapproved history on ${orderer}`);
+    const step = { step: 'stop', channel, channelId };
+    const look = async () => {
+      const next = (await requestFrom(orderer, 'join', step, patient)) as JoinReply;
+      return next.fork === undefined ? null : next;
+    };
+    const stopped = await until(patient.timeoutMs, look, { signal: observer.signal });
+    if (stopped !== null) return stopped;
+    throw rejected(
+      `${orderer} keeps its unapproved history of ${channel}, because it could not compare its blocks with those of the channel. Check the archives with "cairn doctor", and repeat the command.`,
+    );
   }
 
   /** The settings alone cannot show this, because they still list the node of the old copy. */

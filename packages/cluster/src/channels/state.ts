@@ -4,10 +4,17 @@
  * Any orderer that has a copy can reply for a channel, including one that missed its own removal.
  * Code that decides therefore takes a `ConfirmedState`, which only this module creates. Diagnostics,
  * and the commands that must work without a leader, may use a `StaleState`, and say whose view it is.
- * Neither state ever comes from a fenced copy, whose settings a recovery may have abandoned.
+ * Neither state ever comes from a fenced copy, whose settings a recovery may have abandoned, or
+ * from a history that another one disputes. A reply and its settings always belong to one history.
  */
 import type { ChannelClient, Configuration } from '@cairn/client';
 import { type ChannelAnswers, type InfoAnswer, surveyChannel } from '@cairn/client/administration';
+import {
+  areRivalLeaders,
+  disputeProblems,
+  opponentsOf,
+  representativesAmong,
+} from '@cairn/client/internal';
 import {
   type Block,
   type ChannelConfig,
@@ -24,6 +31,7 @@ import { CairnError, cairnError, type InfoReply, isFenced, rankOf } from '@cairn
 import type { Connection } from '../connection.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import { listedOrderers } from './administration.ts';
+import { viewCopy } from './histories.ts';
 import { adviseOnSavedGenesis, followRecreated } from './recreated.ts';
 
 type VerifiedSettings = Omit<Configuration, 'confirmed'>;
@@ -161,16 +169,18 @@ async function readOnce(
   let without: readonly string[] = [];
   try {
     const any = client.channel(channel, { channelId });
+    const startMs = performance.now();
     const first = await any.info({ timeoutMs }).catch(returnCairnError);
     if (!(first instanceof CairnError) && isFromLeader(first)) {
       const reply = { orderer: first.leader!, info: first };
-      return confirmedBy(await readView(reply, connection, [readFromAny, readFromCopy]));
+      if (!(await hasRival(reply, performance.now() - startMs, connection)))
+        return confirmedBy(await readView(reply, connection, [readFromAny, readFromCopy]));
     }
     const known = cluster === null ? [] : listedOrderers(connection);
     const survey = await surveyChannel(
       { ...connection, channelIdOf: () => any.channelId },
       channel,
-      known,
+      first instanceof CairnError ? known : [...known, ...participantsIn(first)],
     );
     const best = bestReply(survey, any.channelId);
     silent = silentIn(survey, best === undefined ? known : participantsIn(best.info));
@@ -185,6 +195,11 @@ async function readOnce(
         throw namesakeError(channel, survey.namesakes, silent, connection);
       }
       without = (survey.without ?? []).filter((name) => survey.consent?.get(name) !== 'withdrawn');
+      const [dispute] = disputeProblems(survey);
+      if (dispute !== undefined) {
+        const message = `${dispute.message} See "cairn status -c ${channel}".`;
+        throw cairnError('NO_LEADER', { channel, message });
+      }
       const fenced = survey.answers.filter(({ info }) => isFenced(info)).map((it) => it.orderer);
       if (fenced.length > 0) {
         const message = `${channel} has no leader, and the copies on ${fenced.join(', ')} have forked or lack a recovery.${describeSilence(silent)} See "cairn status -c ${channel}".`;
@@ -219,6 +234,31 @@ async function readOnce(
   }
 }
 
+/** The least time that a member gets to show that it leads another history. */
+const RIVAL_WAIT_MS_MIN = 250;
+
+/**
+ * Returns whether another history may be running beside this leader's. Its members would be inactive
+ * here. They reply about as fast as this leader did, so a member that hangs costs little time.
+ */
+async function hasRival(
+  leader: InfoAnswer,
+  replyMs: number,
+  connection: Connection,
+): Promise<boolean> {
+  const { info } = leader;
+  if (opponentsOf(info).length > 0) return true;
+  const waitMs = Math.max(RIVAL_WAIT_MS_MIN, Math.ceil(2 * replyMs));
+  const timeoutMs = Math.min(connection.timeoutMs, waitMs);
+  const queries = info.members
+    .filter(({ active }) => !active)
+    .map(async ({ name }) => {
+      const copy = await viewCopy(name, info, { ...connection, timeoutMs });
+      return copy !== null && areRivalLeaders(leader, copy);
+    });
+  return (await Promise.all(queries)).includes(true);
+}
+
 function confirmedBy(view: Omit<View, 'silent'>): ConfirmedState {
   const silent = view.info.members.filter(({ active }) => !active).map(({ name }) => name);
   return { ...view, kind: 'confirmed', silent };
@@ -229,12 +269,9 @@ function confirmedBy(view: Omit<View, 'silent'>): ConfirmedState {
  * copy lists no members.
  */
 function bestReply({ answers }: ChannelAnswers, channelId: string | null): InfoAnswer | undefined {
-  return answers
+  return representativesAmong(answers)
     .filter(
-      ({ info }) =>
-        info.members.length > 0 &&
-        !isFenced(info) &&
-        info.channelId === (channelId ?? info.channelId),
+      ({ info }) => info.members.length > 0 && info.channelId === (channelId ?? info.channelId),
     )
     .sort(
       ({ info: one }, { info: other }) =>
@@ -281,13 +318,14 @@ async function readView(
   return { channel, channelId, orderer, info, block, settledBy, config };
 }
 
-const readFromAny: SettingsSource = async ({ info }, connection) => {
+const readFromAny: SettingsSource = async ({ orderer, info }, connection) => {
   const found = await clientOf(info, connection).configuration();
-  // After a recovery, a later block may belong to an abandoned history that is still running.
-  const isSameHistory =
-    rankOf(info.term) === 0 ||
-    (found.block === info.configNumber && found.settledBy === info.settledBy);
-  if (found.block >= info.configNumber && isSameHistory) return found;
+  const isReportedIn = (reply: InfoReply | undefined): boolean =>
+    found.block === reply?.configNumber && found.settledBy === reply.settledBy;
+  if (isReportedIn(info)) return found;
+  // A later block is either a concurrent change, or part of another history that is still running.
+  const isLater = found.block > info.configNumber;
+  if (isLater && isReportedIn((await viewCopy(orderer, info, connection))?.info)) return found;
   const message = `The orderer that answered for ${info.channel} does not have block ${info.configNumber}. Repeat the command.`;
   throw cairnError('NO_ANSWER', { channel: info.channel, message });
 };

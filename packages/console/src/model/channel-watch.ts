@@ -70,6 +70,10 @@ const CERTIFIED_POLL_MS = 2_000;
 /** Larger than the number of vote events in one response. */
 const KNOWN_VOTES_MAX = 1_000;
 
+const DISPUTE_CODES = new Set(['TWO_HISTORIES', 'RECOVERY_IGNORED']);
+/** The problems whose members do not have the channel's history. */
+const FORK_CODES = new Set(['CHANNEL_FORKED', ...DISPUTE_CODES]);
+
 /** Props for components that display a channel. */
 export interface WatchProps {
   readonly watch: ChannelWatch;
@@ -181,9 +185,11 @@ export class ChannelWatch {
    * the gateway reported.
    */
   get leader(): string | null {
-    const found = this.voters.find((name) => this.roleOf(name) === 'leader');
+    const found = this.voters.find(
+      (name) => this.roleOf(name) === 'leader' && !this.isForked(name),
+    );
     const named = this.info.leader;
-    const isUnheard = named !== null && this.roleOf(named) === 'unknown';
+    const isUnheard = named !== null && this.roleOf(named) === 'unknown' && !this.isForked(named);
     return found ?? (isUnheard && this.outage === null ? named : null);
   }
 
@@ -201,9 +207,7 @@ export class ChannelWatch {
 
   isForked(name: string): boolean {
     const { problems = [] } = this.status.current ?? {};
-    return problems.some(
-      ({ code, members }) => code === 'CHANNEL_FORKED' && members.includes(name),
-    );
+    return problems.some(({ code, members }) => FORK_CODES.has(code) && members.includes(name));
   }
 
   /** A stopped copy may have a longer history than the channel. Release 0.13 reports it as a follower. */
@@ -213,12 +217,20 @@ export class ChannelWatch {
     );
   }
 
+  /** While two histories run, `info` and the blocks come from either one, so only the status counts. */
+  get #disputedStatus() {
+    const status = this.status.current;
+    return status?.problems.some(({ code }) => DISPUTE_CODES.has(code)) ? status : null;
+  }
+
   get term(): number {
+    if (this.#disputedStatus !== null) return this.#disputedStatus.term;
     const terms = this.#participants.map(({ term }) => term);
     return Math.max(this.info.term, ...terms);
   }
 
   get height(): number {
+    if (this.#disputedStatus !== null) return this.#disputedStatus.height;
     const heights = this.#participants.map(({ height }) => height);
     return Math.max(this.info.height, (this.blocks.at(-1)?.number ?? 0) + 1, ...heights);
   }

@@ -20,25 +20,23 @@
  */
 import {
   type Block,
-  type CompareBlocks,
   type ConfigAt,
-  checkRecoveryApprovals,
   equalBytes,
   findForkPoint,
   isRecovery,
   type Node,
-  orThrow,
-  parseConfigBlock,
   votersOf,
 } from '@cairn/ledger';
 import { type Message, type Term, toIndex } from '@cairn/raft';
 import { type InfoFence, type InfoRecovery, rankOf } from '@cairn/transport';
 import type { Conflict } from '../blocks/chain-log.ts';
-import { fetchWalkedBlock, type VerifiedConfig } from '../blocks/member-history.ts';
+import type { VerifiedConfig } from '../blocks/member-history.ts';
 import type { ChannelRecord } from '../state/channel-record.ts';
 import type { ChannelProblem } from '../state/problem.ts';
 import { describeFork } from './fork-message.ts';
+import { comparerOf, forkBoundsOf } from './fork-search.ts';
 import { type CheckedMember, HistoryChecks, type HistoryRecord } from './history-checks.ts';
+import { UnapprovedRecoveries } from './unapproved-recoveries.ts';
 
 /** What the fence does to its channel. */
 export interface FencedChannel {
@@ -68,6 +66,7 @@ const ignore = (): void => {};
 
 export class RecoveryFence {
   readonly checks: HistoryChecks;
+  readonly unapproved: UnapprovedRecoveries;
   readonly #record;
   readonly #channel: FencedChannel;
   #state: 'open' | 'waiting' | 'forked' = 'open';
@@ -75,15 +74,14 @@ export class RecoveryFence {
   /** The messages that arrived during the start. */
   readonly #deferred: Message[] = [];
   #forkedAt = 0;
-  /** The latest recovery that this copy has applied. */
-  #own: Block | null;
+  /** The recoveries that this copy has applied, oldest first. */
+  readonly #recoveries: Block[];
   /** Null after a restart, until a member has supplied the block again. */
   #missing: MissingRecovery | null = null;
   /** The rank of the missing recovery if the copy is fenced, and otherwise that of its own. */
   #rank: number;
   /** The members that have that recovery, and the highest rank that their terms may have. */
   readonly #admitted = new Map<string, number>();
-  #hasReportedUnapproved = false;
 
   constructor(
     record: HistoryRecord &
@@ -92,9 +90,14 @@ export class RecoveryFence {
   ) {
     this.#record = record;
     this.#channel = channel;
-    this.#own = record.recoveries.at(-1) ?? null;
+    this.#recoveries = [...record.recoveries];
     this.#rank = this.#own === null ? 0 : rankOfBlock(this.#own);
     this.checks = new HistoryChecks(record, (member) => this.#checked(member));
+    this.unapproved = new UnapprovedRecoveries(record, this.checks);
+  }
+
+  get #own(): Block | null {
+    return this.#recoveries.at(-1) ?? null;
   }
 
   get isFenced(): boolean {
@@ -193,11 +196,14 @@ export class RecoveryFence {
   #checked(member: CheckedMember): void {
     const { name, history, claimedRank } = member;
     const recoveries = history.later.filter(({ block }) => isRecovery(block));
-    const latest = recoveries.findLast((recovery) => this.#isApproved(member, recovery));
+    const latest = recoveries.findLast(({ block }) => this.unapproved.isApproved(member, block));
+    const rival = latest === undefined ? recoveries.at(-1)?.block : undefined;
+    // A recovery of a lower rank is already abandoned.
+    const isIgnored = rival !== undefined && rankOfBlock(rival) >= this.#rank;
+    this.unapproved.checked(member, isIgnored ? rival : undefined, this.#recoveries);
     if (latest === undefined) {
       const hasOwn = history.common.number >= (this.#own?.header.number ?? 0);
-      if (recoveries.length > 0) this.#reportUnapproved(name, recoveries.at(-1)!);
-      else if (hasOwn && !this.isFenced) this.#admit(name, claimedRank);
+      if (rival === undefined && hasOwn && !this.isFenced) this.#admit(name, claimedRank);
     } else if (this.#isToFollow(latest)) {
       if (!this.#isMissing(latest)) this.#fence(latest, member);
       if (this.#missing === null) return;
@@ -208,29 +214,6 @@ export class RecoveryFence {
 
   #admit(name: string, claimedRank: number): void {
     this.#admitted.set(name, Math.max(claimedRank, this.#rank));
-  }
-
-  /**
-   * A recovery can branch off at any old block, where it is valid under the policy of that time. If
-   * it abandons later settings, their administrators must have approved it too. Otherwise, keys that
-   * were retired long ago could stop the channel.
-   */
-  #isApproved({ history }: CheckedMember, recovery: VerifiedConfig): boolean {
-    const { log, crypto, channelId } = this.#record;
-    if (history.common.number === log.configAt.number) return true;
-    const keys = log.config.policies.admins?.keys ?? [];
-    const { approvals } = orThrow(parseConfigBlock(recovery.block));
-    const { previousHash } = recovery.block.header;
-    const target = { channelId, previousHash, orderer: survivorIn(recovery).name };
-    const current = approvals.filter(({ key }) => keys.includes(key));
-    return checkRecoveryApprovals(crypto, log.config, target, current) === null;
-  }
-
-  #reportUnapproved(name: string, { block }: VerifiedConfig): void {
-    if (this.#hasReportedUnapproved || rankOfBlock(block) < this.#rank) return;
-    this.#hasReportedUnapproved = true;
-    const text = `${name} has a different history, with a recovery at block [${block.header.number}] that the current administrators have not approved. This orderer ignores it. Stop the orderers of the history that should not continue`;
-    this.#record.host.logger.error({ code: 'CHANNEL_FORKED' }, text);
   }
 
   #isMissing({ block }: VerifiedConfig): boolean {
@@ -275,21 +258,11 @@ export class RecoveryFence {
     if (missing.search !== 'due') return;
     missing.search = 'running';
     const { log } = this.#record;
-    const { history, source } = member;
-    const { number: common } = history.common;
-    const theirs = history.later[0]!.block.header;
-    const high = Math.min(log.height, theirs.number, this.checks.configAfter(common) ?? Infinity);
+    const bounds = forkBoundsOf(this.checks, member, log.height);
+    const { high } = bounds;
     const isBlocked = high < log.height || this.#reusesNodeId(member);
     if (isBlocked && this.#state === 'waiting') this.stop(high);
-    const compare: CompareBlocks = (number, done) => {
-      const compareWith = (hash: Block['hash'] | undefined): void => {
-        const own = this.checks.hashOf(number);
-        done(hash === undefined || own === null ? null : !equalBytes(hash, own));
-      };
-      if (number === theirs.number - 1) compareWith(theirs.previousHash);
-      else fetchWalkedBlock(source, number, (block) => compareWith(block?.hash));
-    };
-    findForkPoint({ low: common + 1, high }, compare, ({ low, high: number }) => {
+    findForkPoint(bounds, comparerOf(this.checks, member), ({ low, high: number }) => {
       missing.search = low < number ? 'due' : 'done';
       if (low < number || this.#missing !== missing) return;
       if (isBlocked || number < high) this.stop(number);
@@ -329,6 +302,12 @@ export class RecoveryFence {
     this.#enterForked(forkedAt);
   }
 
+  /** Stops this copy at an operator's request, but only if its own recovery is unapproved. */
+  stopIfUnapproved(): void {
+    const forkedAt = this.unapproved.giveUp();
+    if (forkedAt !== null && this.#state !== 'forked') this.stop(forkedAt);
+  }
+
   #enterForked(number: number): void {
     this.#state = 'forked';
     this.#forkedAt = number;
@@ -351,7 +330,7 @@ export class RecoveryFence {
   applied(block: Block, config: ConfigAt): void {
     this.checks.addConfig(config);
     if (!isRecovery(block)) return;
-    this.#own = block;
+    this.#recoveries.push(block);
     if (this.#state === 'open') this.#rank = rankOfBlock(block);
   }
 

@@ -119,6 +119,7 @@ export function channelInfo(channel: Channel): InfoReply {
   }));
   const { hash, timestampMs } = channel.log.base.state;
   const fence = channel.fence.info;
+  const { ignored, ignoredBy } = channel.fence.unapproved;
   const hasStopped = !channel.takesPart;
   return {
     status: 200,
@@ -148,5 +149,7 @@ export function channelInfo(channel: Channel): InfoReply {
     problem: problemIn(channel),
     ...(incompatibleMembers.length > 0 && { unread: incompatibleMembers }),
     ...(fence !== null && { fence }),
+    ...(ignored.length > 0 && fence === null && { ignores: ignored }),
+    ...(ignoredBy.length > 0 && { ignoredBy }),
   };
 }

@@ -110,7 +110,7 @@ const joinSchema = z.discriminatedUnion('step', [
     instead: channelIdSchema.nullable(),
   }),
   z.strictObject({
-    step: z.enum(['begin', 'expect', 'withdraw']),
+    step: z.enum(['begin', 'expect', 'withdraw', 'stop']),
     channel: nameSchema,
     channelId: channelIdSchema,
   }),
@@ -152,7 +152,7 @@ const usage = {
   'backup-finish':
     'backup-finish takes JSON {"path", "outcome"} with the outcome "arrived" or "failed", and "missing" with the channels that the backup lacks.',
   download: 'download takes JSON {"key"} with the ephemeral public key of the caller.',
-  join: 'join takes JSON {"step": "ask", "channel"}, {"step": "prepare", "genesis", "instead"}, {"step": "replace", "channel", "channelId", "leader"}, or {"step", "channel", "channelId"} with the step "begin", "expect" or "withdraw".',
+  join: 'join takes JSON {"step": "ask", "channel"}, {"step": "prepare", "genesis", "instead"}, {"step": "replace", "channel", "channelId", "leader"}, or {"step", "channel", "channelId"} with the step "begin", "expect", "withdraw" or "stop".',
   leave:
     'leave takes JSON {"channel"}, and {"ended": {"channelId", "approvals"}} for a ledger that its members have removed.',
   recover:
@@ -208,6 +208,8 @@ function serveEndpoints(admin: AdminContext): Subscription {
         else if (body.step === 'prepare') bootstrap.prepare(body.genesis, body.instead, respond);
         else if (body.step === 'replace')
           bootstrap.replaceFork(body.channel, body.channelId, body.leader, respond);
+        else if (body.step === 'stop')
+          bootstrap.stopUnapproved(body.channel, body.channelId, respond);
         else bootstrap[body.step](body.channel, body.channelId, respond);
       }),
       jsonEndpoint('leave', leaveSchema, ({ channel, ended }, request) =>

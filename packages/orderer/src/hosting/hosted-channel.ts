@@ -114,6 +114,7 @@ export class HostedChannel {
       leaveSharedEndpoints: () => this.#openEndpoints?.leave(),
       eligibilityChanged: () => this.#openEndpoints?.eligibilityChanged(),
       rejoin: () => this.#rejoin(orderer.bootstrap),
+      givenUpRecoveries: orderer.bootstrap.givenUpRecoveries,
       keepEvidence: (reason, block) => telemetry.keepEvidence?.(name, reason, block),
       keepContradiction: (evidence) => telemetry.keepContradiction?.(name, evidence),
     };

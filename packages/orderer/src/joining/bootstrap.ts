@@ -78,6 +78,8 @@ export type StepOutcome = JoinReply | StepRejection;
 const ignore = (): void => {};
 
 export class ChannelBootstrap {
+  /** Outlives a replaced copy. See `ChannelHost`. */
+  readonly givenUpRecoveries = new Set<string>();
   readonly #deps: ChannelBootstrapDependencies;
   /** Maps each channel with a step in progress to the steps queued behind it. */
   readonly #busy = new Map<string, (() => void)[]>();
@@ -121,6 +123,7 @@ export class ChannelBootstrap {
         height,
         ...(store.isWithdrawn(active) && { withdrawn: true }),
         ...(this.#hasForked(active) && { fork: 'stopped' as const }),
+        ...(open?.fence.unapproved.ignoredBy.length && { unapproved: true }),
       };
       return { ...known, state: 'active', ...copy, ...identityOf(active.channelId, genesis) };
     }
@@ -246,6 +249,15 @@ export class ChannelBootstrap {
         if (this.#canServeAllBlocks(reply)) this.#replaceCopy(held, leader, finish);
         else finish();
       });
+    });
+  }
+
+  /** Stops a copy that continues an unapproved recovery, as a fork. Any other copy is left alone. */
+  stopUnapproved(name: string, channelId: string, done: (outcome: StepOutcome) => void): void {
+    this.step(name, done, (end) => {
+      const channel = this.#deps.channel(name);
+      if (channel?.identity.channelId === channelId) channel.fence.stopIfUnapproved();
+      end(this.#statusOf(name));
     });
   }
 

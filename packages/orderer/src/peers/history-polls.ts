@@ -25,6 +25,8 @@ export interface PollSchedule {
   /** Whether a peer that `membersOf` never lists is still polled in one channel. */
   coversAnyway(peer: Peer): boolean;
   membersOf(checks: HistoryChecks): readonly string[];
+  /** Whether to poll the other side of an unapproved recovery, which need not be a member. */
+  readonly coversDisputes: boolean;
 }
 
 export const OUT_OF_STEP_POLLS: PollSchedule = {
@@ -32,6 +34,7 @@ export const OUT_OF_STEP_POLLS: PollSchedule = {
   pollsPerCycle: 1,
   coversAnyway: (peer) => peer.needsRoundTrips,
   membersOf: (checks) => checks.membersOutOfStep,
+  coversDisputes: true,
 };
 
 export const FOLLOWER_POLLS: PollSchedule = {
@@ -39,6 +42,7 @@ export const FOLLOWER_POLLS: PollSchedule = {
   pollsPerCycle: 20,
   coversAnyway: () => true,
   membersOf: (checks) => checks.otherFollowers,
+  coversDisputes: false,
 };
 
 /** An overloaded member also falls silent, and must not get a request for every channel. */
@@ -64,6 +68,8 @@ export class HistoryPolls {
     const { intervalTicks, pollsPerCycle } = this.#schedule;
     this.#ticks += 1;
     if (this.#ticks % intervalTicks !== 0) return;
+    if (this.#schedule.coversDisputes)
+      for (const { fence } of this.#orderer.channels()) fence.unapproved.recheck();
     const round = this.#ticks / intervalTicks;
     for (const [peer, channels] of this.#channelsByPeer()) {
       const share = Math.ceil(channels.length / pollsPerCycle);

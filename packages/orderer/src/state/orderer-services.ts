@@ -129,6 +129,8 @@ export interface ChannelHost extends OrdererServices {
   eligibilityChanged(): void;
   /** Closes the channel, and opens its data again as a new node. */
   rejoin(): void;
+  /** The hashes of the unapproved recoveries that earlier copies on this orderer have given up. */
+  readonly givenUpRecoveries: Set<string>;
   ticksChanged(tickMs: number): void;
   keepEvidence(reason: string, block: Uint8Array): void;
   /** Saves evidence that voters have signed conflicting blocks. */

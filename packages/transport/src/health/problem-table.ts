@@ -22,6 +22,15 @@ export interface ProblemRow {
 
 /** Worse verdicts come first, and causes precede their symptoms. */
 const rows = {
+  // No receipt can be relied on, because a request may reach either history.
+  TWO_HISTORIES: {
+    severity: 'error',
+    verdict: 'unavailable',
+    title: 'Two histories',
+    message: 'Two histories of the channel are running, and receipts from one will be void.',
+    nextStep: 'Stop the applications. "cairn status" shows both histories, and how to end one.',
+    runbook: 'docs/operations/alerts.md#cairnchannelforked',
+  },
   CHANNEL_REMOVED: {
     severity: 'warning',
     verdict: 'unavailable',
@@ -136,6 +145,15 @@ const rows = {
     message: "The leader has not reported the channel's health.",
     nextStep: 'Run "cairn status". Leaders report health from release 0.10 on.',
     runbook: 'docs/operations/upgrade.md',
+  },
+  RECOVERY_IGNORED: {
+    severity: 'error',
+    verdict: 'degraded',
+    isNoSpare: true,
+    title: 'Unapproved recovery',
+    message: "The orderer has a recovery that the channel's administrators have not approved.",
+    nextStep: 'Stop the applications. "cairn status" shows both histories, and how to end one.',
+    runbook: 'docs/operations/alerts.md#cairnchannelforked',
   },
   CHANNEL_FORKED: {
     severity: 'error',

@@ -291,6 +291,10 @@ export interface InfoReply extends ChannelReply {
   readonly unread?: readonly InfoUnread[];
   /** Present if the responding orderer's copy does not represent the channel. */
   readonly fence?: InfoFence;
+  /** The orderers that have an unapproved recovery, which this copy ignores. Omitted if there are none. */
+  readonly ignores?: readonly string[];
+  /** The orderers whose administrators have not approved this copy's recovery. Omitted if there are none. */
+  readonly ignoredBy?: readonly string[];
 }
 
 /** Describes a copy that lacks a recovery or has forked. Releases up to 0.13 omit it. */
@@ -410,6 +414,12 @@ export const infoReplyShape = object<InfoReply>({
   fence: infoFenceShape
     .optional()
     .describe('Present if the copy of the responding orderer lacks a recovery, or has forked.'),
+  ignores: list(ordererName)
+    .optional()
+    .describe('The orderers that have an unapproved recovery, which this copy ignores.'),
+  ignoredBy: list(ordererName)
+    .optional()
+    .describe("The orderers whose administrators have not approved this copy's recovery."),
 });
 
 /**
@@ -541,6 +551,8 @@ export interface JoinReply {
    * saved. Omitted otherwise, and by releases up to 0.13.
    */
   readonly fork?: 'stopped' | 'saving';
+  /** Present if the copy continues a recovery that the channel's administrators have not approved. */
+  readonly unapproved?: boolean;
   readonly height: number | null;
   readonly channelId: string | null;
   /** The genesis block in base64, or null if the orderer has none. */
@@ -565,6 +577,7 @@ export const joinReplyShape = object<JoinReply>({
   hasOperators: boolean.optional(),
   withdrawn: boolean.optional(),
   fork: oneOf(['stopped', 'saving'] as const).optional(),
+  unapproved: boolean.optional(),
   height: count.nullable().unchecked(),
   channelId: hash.nullable(),
   genesis: text.nullable(),

@@ -7,7 +7,7 @@ import {
   discoverOrderers,
   type MemberStatus,
 } from '@cairn/client/administration';
-import { hasProblem, hasReported, isFork, START_ADVICE } from '@cairn/client/internal';
+import { hasProblem, hasReported, isDispute, isFork, START_ADVICE } from '@cairn/client/internal';
 import {
   type AsAdministrator,
   type Connection,
@@ -82,11 +82,13 @@ export async function statusOf(connection: Connection, only?: string): Promise<C
 function memberRow(member: MemberStatus, status: ChannelStatus): string[] {
   const { name, role, state, term, height, kept, lag, leaving, fence } = member;
   const isForked = hasProblem(status, name, 'CHANNEL_FORKED');
+  const isApart = hasProblem(status, name, 'TWO_HISTORIES', 'RECOVERY_IGNORED');
   const isLeader = state === 'leader';
-  const style = isLeader ? 'green' : hasReported(member) && !isForked ? 'dim' : 'red';
+  const style = isLeader ? 'green' : hasReported(member) && !isForked && !isApart ? 'dim' : 'red';
+  const standing = isApart && hasReported(member) ? 'separate history' : fence ? 'fenced' : state;
   return [
     `  ${isLeader ? paint('bold', name) : name}`,
-    paint(style, isLeader ? '★ leader' : isForked ? 'forked' : fence ? 'fenced' : state),
+    paint(style, isLeader ? '★ leader' : isForked ? 'forked' : standing),
     leaving ? 'removed, still votes' : role === 'learner' ? 'learner' : '',
     term === null ? '-' : `term ${term}`,
     height === null ? (state === 'stopped' ? 'height unknown' : '-') : `height ${height}`,
@@ -131,7 +133,9 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
     `${up} of ${voters} voters up, ${quorum} needed`,
   ];
   const isFenced = status.cause === 'HISTORY_UNREACHABLE' || status.cause === 'RECOVERIES_TIED';
-  const absence = isFenced ? 'only fenced copies answer for it' : 'no orderer answers for it';
+  const disputes = status.problems.filter(isDispute);
+  const silence = isFenced ? 'only fenced copies answer for it' : 'no orderer answers for it';
+  const absence = disputes.length > 0 ? 'no undisputed copy answers for it' : silence;
   const summary = voters === 0 ? [paint('red', absence)] : facts;
   // A progress bar replaces MEMBER_LAGS.
   const hasBar = membersCatchingUp(status).map(({ name }) => name);
@@ -139,7 +143,11 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
     (it) => !isFork(it) && !(it.code === 'MEMBER_LAGS' && hasBar.includes(it.members[0]!)),
   );
   const stuck = status.problems.flatMap((it) => (it.code === 'WRONG_KEY' ? it.members : []));
-  const main = status.problems.filter(({ code }) => code === status.cause).slice(0, 1);
+  // The next step of a dispute also covers a lost quorum.
+  const main = [...disputes, ...status.problems.filter(({ code }) => code === status.cause)].slice(
+    0,
+    1,
+  );
   // Each forked member has its own command, which needs a leader.
   const actionable = new Set([...main, ...(leader === null ? [] : status.problems.filter(isFork))]);
   const { table, undo } = historiesView(status);
@@ -330,7 +338,8 @@ async function explainUnknownName(
 }
 
 const isOrdering = ({ leader, problems }: ChannelStatus): boolean =>
-  leader !== null && problems.every(({ code }) => code !== 'CHANNEL_ID_DIFFERS');
+  leader !== null &&
+  problems.every(({ code }) => code !== 'CHANNEL_ID_DIFFERS' && code !== 'TWO_HISTORIES');
 
 const isElecting = ({ cause, up, quorum }: ChannelStatus): boolean =>
   cause === 'NO_LEADER' && up >= quorum;
@@ -382,7 +391,7 @@ export const statusCommand = defineCommand({
   name: 'status',
   summary: 'Show leaders, terms, heights, lag and problems',
   examples: {
-    'cairn status': 'show the status; the exit code is 4 if a channel has no leader',
+    'cairn status': 'show the status; the exit code is 4 if a channel has no leader, or two',
     'cairn status --watch': 'refresh continuously until Ctrl-C',
     'cairn status --postgres postgres://shop@127.0.0.1/shop':
       'also show the PostgreSQL tables; the exit code is 4 if rows are stuck',

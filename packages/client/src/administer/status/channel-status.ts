@@ -3,10 +3,10 @@
  *
  * Invariants:
  * - If the leader reports its health, the status is no more optimistic than that report.
- * - No height, setting or voter of the channel comes from a fenced copy.
+ * - No height, setting or voter of the channel comes from a fenced or disputed copy.
  */
 import { assessHealth, type ProblemCode, rateProblems } from '@cairn/transport';
-import { areAllFenced } from './fenced-copies.ts';
+import { isUnrepresented } from './fenced-copies.ts';
 import { noBetterThan, reportedProblems } from './leader-report.ts';
 import {
   currentAnswers,
@@ -19,9 +19,11 @@ import {
   votersOf,
 } from './members.ts';
 import {
+  disputeProblems,
   duplicateProcessProblems,
   fencedProblems,
   forkProblems,
+  isDispute,
   leaderlessProblems,
   namesakeProblems,
   noReplyProblems,
@@ -30,6 +32,7 @@ import {
   quorumProblems,
   timeProblems,
 } from './problems.ts';
+import { findDispute } from './two-histories.ts';
 import type { ChannelAnswers, ChannelStatus, Problem, Summary } from './types.ts';
 
 /** Derives a channel's status from the result of `surveyChannel`. It sends no request. */
@@ -63,27 +66,38 @@ export function channelStatus(survey: ChannelAnswers): ChannelStatus {
 
 function assess(survey: ChannelAnswers, summary: Summary, voters: readonly Voter[]) {
   const { answers } = survey;
+  const disputes = disputeProblems(survey);
+  // The other history explains why its members do not take part, and other advice would be wrong.
+  const isUnexplained = (problem: Problem): boolean =>
+    disputes.length === 0 ||
+    !(isDispute(problem) || problem.members.some((name) => disputes[0]!.members.includes(name)));
+  if (findDispute(answers) !== null && isUnrepresented(answers))
+    return { ...rateProblems(disputes, [], null), problems: disputes };
   // With any of these problems, counting the voters that responded would be misleading.
   const overriding =
     answers.length === 0
       ? noReplyProblems(survey)
-      : areAllFenced(answers)
+      : isUnrepresented(answers)
         ? fencedProblems(summary, answers)
         : leaderlessProblems(summary, voters, currentAnswers(answers));
   const first = [
+    ...disputes,
     ...duplicateProcessProblems(survey, summary),
-    ...forkProblems(summary, answers),
+    ...forkProblems(summary, answers).filter(isUnexplained),
     ...answers.flatMap(problemsOfOrderer),
     ...overriding,
   ];
   const last = [
-    ...problemsOf(summary, voters, survey),
+    ...problemsOf(summary, voters, survey).filter(isUnexplained),
     ...namesakeProblems(survey),
     ...timeProblems(survey, summary),
   ];
   const report = leaderReport(answers);
   const observed = [...first, ...last];
-  const reported = report === null ? [] : reportedProblems(report, observed, summary.members);
+  const reported =
+    report === null
+      ? []
+      : reportedProblems(report, observed, summary.members).filter(isUnexplained);
   const voterSet = voters.map((voter) => ({ name: voter.name, isUp: isVoting(voter, answers) }));
   const health = assessHealth({
     leader: summary.leader,

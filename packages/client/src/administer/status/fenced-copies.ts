@@ -1,20 +1,24 @@
 /**
  * Recognizes and describes the copies that do not represent their channel, because they lack a
- * recovery or have forked.
+ * recovery, have forked, or are disputed (`two-histories.ts`).
  *
  * Invariant: such a copy is believed only about itself. Its history may be longer than the
  * channel's, and have newer settings.
  */
 import { type InfoFence, type InfoRecovery, isFenced } from '@cairn/transport';
+import { findDispute } from './two-histories.ts';
 import type { InfoAnswer, MemberStatus, Problem, Summary } from './types.ts';
 
-export const withoutFenced = (answers: readonly InfoAnswer[]): InfoAnswer[] =>
-  answers.filter(({ info }) => !isFenced(info));
+export function representativesAmong(answers: readonly InfoAnswer[]): InfoAnswer[] {
+  const disputed = findDispute(answers)?.disputed ?? [];
+  return answers.filter((answer) => !isFenced(answer.info) && !disputed.includes(answer));
+}
 
 /** An orderer that cannot open the channel lists no members, and represents it no better. */
-export const areAllFenced = (answers: readonly InfoAnswer[]): boolean =>
-  answers.some(({ info }) => isFenced(info)) &&
-  withoutFenced(answers).every(({ info }) => info.members.length === 0);
+export function isUnrepresented(answers: readonly InfoAnswer[]): boolean {
+  const others = representativesAmong(answers);
+  return others.length < answers.length && others.every(({ info }) => info.members.length === 0);
+}
 
 /** Returns the orderers on which the recoveries that the fenced copies lack were made. */
 export const recoveredOrderers = (answers: readonly InfoAnswer[]): string[] => [

@@ -8,7 +8,8 @@ import {
   type ProblemCode,
   problemTable,
 } from '@cairn/transport';
-import { areAllFenced, recoveredOrderers, withoutFenced } from './fenced-copies.ts';
+import { isUnrepresented, recoveredOrderers, representativesAmong } from './fenced-copies.ts';
+import { isDisputed, opponentsOf } from './two-histories.ts';
 import type { ChannelAnswers, InfoAnswer, MemberStatus } from './types.ts';
 
 /** Null if no leader responded, or if the leader runs release 0.9 or earlier. */
@@ -36,7 +37,7 @@ export function isVoting({ id, part }: Voter, answers: readonly InfoAnswer[]): b
  * A voter's participation. Only `up` counts toward the quorum, and it includes a slow voter that
  * acknowledges.
  * - `stopped`: The orderer reports that it has stopped the channel, has withdrawn from it, is
- *   fenced, or serves another ledger under its name.
+ *   fenced or disputed, or serves another ledger under its name.
  * - `lost`: The orderer is running, but not with the data directory that holds the vote.
  * - `apart`: The leader is not receiving its acknowledgements.
  */
@@ -57,7 +58,7 @@ function participationOf({ id, name }: InfoVoter, survey: ChannelAnswers): Parti
   if (survey.consent?.get(name) === 'withdrawn' || survey.namesakes?.includes(name))
     return 'stopped';
   if (own === undefined) return without?.includes(name) ? 'lost' : 'down';
-  if (own.state === 'stopped') return 'stopped';
+  if (own.state === 'stopped' || isDisputed(answers, name)) return 'stopped';
   if (own.node !== id) return 'lost';
   if (isFenced(own)) return 'stopped';
   const leader = leaderAmong(answers);
@@ -81,7 +82,7 @@ export function currentAnswers(answers: readonly InfoAnswer[]): InfoAnswer[] {
     leader !== null &&
     (info.height > leader.info.height || info.configNumber > leader.info.configNumber) &&
     leader.info.members.some(({ name, active }) => name === orderer && !active);
-  return withoutFenced(answers).filter((answer) => !isAbandoned(answer));
+  return representativesAmong(answers).filter((answer) => !isAbandoned(answer));
 }
 
 /**
@@ -95,13 +96,15 @@ export function newestReply(answers: readonly InfoAnswer[]): InfoAnswer | null {
 }
 
 export function leaderAmong(answers: readonly InfoAnswer[]): InfoAnswer | null {
-  const claims = withoutFenced(answers).filter(({ orderer, info }) => info.leader === orderer);
+  const claims = representativesAmong(answers).filter(
+    ({ orderer, info }) => info.leader === orderer,
+  );
   return claims.toSorted((left, right) => right.info.term - left.info.term)[0] ?? null;
 }
 
 /** Lists the members, followed by the former members that still vote. */
 export function membersOf(survey: ChannelAnswers, height: number): MemberStatus[] {
-  if (areAllFenced(survey.answers)) return knownOrderersOf(survey);
+  if (isUnrepresented(survey.answers)) return knownOrderersOf(survey);
   const { members = [], voters = [] } = newestReply(survey.answers)?.info ?? {};
   const leaving = voters
     .filter(({ name }) => !members.some((member) => member.name === name))
@@ -116,7 +119,10 @@ export function membersOf(survey: ChannelAnswers, height: number): MemberStatus[
 function knownOrderersOf(survey: ChannelAnswers): MemberStatus[] {
   const { answers } = survey;
   const listed = answers.flatMap(({ info }) => info.members);
-  const names = new Set([...answers.map(({ orderer }) => orderer), ...recoveredOrderers(answers)]);
+  const names = new Set([
+    ...answers.flatMap(({ orderer, info }) => [orderer, ...opponentsOf(info)]),
+    ...recoveredOrderers(answers),
+  ]);
   return [...names].map((name) => {
     const { id = 0, role = 'voter' } = listed.find((member) => member.name === name) ?? {};
     return { ...memberStatus({ id, name, role }, survey, 0), lag: null };
@@ -158,7 +164,7 @@ function memberStatus(
     role,
     state,
     ...rest,
-    lag: isForked(own.info) || held > height ? null : height - held,
+    lag: isForked(own.info) || isDisputed(answers, name) || held > height ? null : height - held,
   };
 }
 

@@ -10,10 +10,11 @@ import {
   problemTable,
 } from '@cairn/transport';
 import {
-  areAllFenced,
   describeFork,
   describeTie,
   describeUnreachableHistory,
+  isUnrepresented,
+  representativesAmong,
 } from './fenced-copies.ts';
 import {
   currentAnswers,
@@ -24,6 +25,7 @@ import {
   leaderReport,
   type Voter,
 } from './members.ts';
+import { describeDispute } from './two-histories.ts';
 import type { ChannelAnswers, InfoAnswer, MemberStatus, Problem, Summary } from './types.ts';
 
 export function describeProblem(
@@ -97,7 +99,7 @@ export function problemsOf(
   const { channel, answers } = survey;
   const current = currentAnswers(answers);
   // The other problems of a member are relative to settings and a height, which are then unknown.
-  const members = areAllFenced(answers) ? [] : summary.members;
+  const members = isUnrepresented(answers) ? [] : summary.members;
   return [
     ...members.flatMap((member) => problemsOfMember(member, summary, voters, survey)),
     ...summary.members.flatMap(({ name, leaving }) =>
@@ -149,6 +151,14 @@ export const forkProblems = (summary: Summary, answers: readonly InfoAnswer[]): 
       ...describeProblem('CHANNEL_FORKED', '', [answer.orderer]),
       ...describeFork(answer, summary),
     }));
+
+export const isDispute = ({ code }: Pick<Problem, 'code'>): boolean =>
+  code === 'TWO_HISTORIES' || code === 'RECOVERY_IGNORED';
+
+export function disputeProblems({ channel, answers }: ChannelAnswers): Problem[] {
+  const found = describeDispute(channel, answers, representativesAmong(answers));
+  return found === null ? [] : [{ ...describeProblem(found.code, ''), ...found }];
+}
 
 /** Explains the state of a channel for which only fenced copies have replied. */
 export function fencedProblems(summary: Summary, answers: readonly InfoAnswer[]): Problem[] {

@@ -124,6 +124,48 @@ describe('a recovered channel with a leader', () => {
   });
 });
 
+describe('two leaders', () => {
+  const leading = (orderer: string, changes: Partial<InfoReply> = {}) =>
+    abandoned(orderer, { leader: orderer, state: 'leader', term: 3, ...changes });
+  const codesOf = (...answers: InfoAnswer[]) => statusOf(...answers).problems.map((it) => it.code);
+
+  test.each<[string, InfoAnswer]>([
+    ['an older release that does not obey the recovery', leading('orderer1')],
+    ['a rival recovery', leading('orderer1', { term: 1_000_003, voters: members.slice(0, 1) })],
+    ['a member that ignores the recovery', leading('orderer1', { ignores: ['orderer3'] })],
+  ])('are two histories beside %s, and neither is the channel', (_, rival) => {
+    const status = statusOf(rival, leader);
+    expect(status).toMatchObject({ verdict: 'unavailable', leader: null, height: 0, voters: 0 });
+    expect(status.problems).toMatchObject([{ code: 'TWO_HISTORIES', severity: 'error' }]);
+    for (const side of ['leader orderer1, height 8', 'leader orderer3, height 4'])
+      expect(status.problems[0]!.message).toContain(side);
+  });
+
+  test('leave the channel to the history that the other admits to be the approved one', () => {
+    const admitting = { ...leader, info: { ...recovered, ignoredBy: ['orderer1'] } };
+    const approved = leading('orderer1', { removed: false });
+    expect(statusOf(approved, admitting)).toMatchObject({
+      cause: 'TWO_HISTORIES',
+      leader: 'orderer1',
+      height: 8,
+    });
+    expect(isNeeded(surveyOf(approved, admitting), 'orderer3')).toBe(false);
+    expect(statusOf(admitting)).toMatchObject({ cause: 'RECOVERY_IGNORED', leader: null });
+  });
+
+  test.each([3, 1_000_003])('are one history during a leader change after term %i', (term) => {
+    const answers = [leading('orderer1', { term }), leading('orderer2', { term: term + 1 })];
+    expect(codesOf(...answers)).not.toContain('TWO_HISTORIES');
+    expect(statusOf(...answers).leader).toBe('orderer2');
+  });
+
+  test('are not two histories if the name was created again', () => {
+    const codes = codesOf(leading('orderer1', { channelId: 'ef' }), leader);
+    expect(codes).toContain('CHANNEL_ID_DIFFERS');
+    expect(codes).not.toContain('TWO_HISTORIES');
+  });
+});
+
 describe('a channel for which only fenced copies respond', () => {
   test('has an unknown verdict, and names the recovered orderer', () => {
     const answers = [forked('orderer1'), waiting('orderer2')];

@@ -213,16 +213,23 @@ export class HealthMonitor {
       const report = isHeard ? healthSummaries.reportOf(peer, channel, nowMs) : undefined;
       return { name, silentSeconds, isHeard, isDiskFull: diskReserve.isLowAt(peer.id), report };
     });
-    return { channel, self, own: codes.map((code) => problem(code, self)), others };
+    const own = codes.map((code) => problem(code, self));
+    const { isFenced, unapproved } = channel.fence;
+    const ignored = isFenced ? [] : unapproved.ignored;
+    if (ignored.length > 0) own.push(problem('RECOVERY_IGNORED', ...ignored));
+    return { channel, self, own, others };
   }
 
   #assess(view: MemberView, tracked: Tracked): ChannelHealth | null {
     const { bus, memberBus, clock } = this.#orderer.ports;
-    const { membership, config } = view.channel;
+    const { membership, config, fence } = view.channel;
     if (config.removed === true || !(membership.isCurrent || membership.isJoining)) return null;
     let health: ChannelHealth;
     if (!bus.connected || !memberBus.connected) {
       health = assessUnobserved(null, [problem('NATS_DISCONNECTED', view.self), ...view.own]);
+    } else if (!fence.isFenced && fence.unapproved.ignoredBy.length > 0) {
+      // This copy's leader and voters are not those of the channel.
+      health = assessUnobserved(null, [problem('RECOVERY_IGNORED', view.self), ...view.own]);
     } else if (tracked.trends === null) health = assessAsFollower(view);
     else health = assessAsLeader(view, tracked.trends);
     if (health.verdict !== tracked.verdict) tracked.sinceMs = clock.wallMs();
