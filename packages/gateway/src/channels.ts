@@ -62,8 +62,12 @@ const KNOWN_IDS_MAX = 10_000;
 /** Returns the only ledger that may serve a name, or null if the name is not pinned. */
 export type PinnedChannelIdLookup = (channel: string) => string | null;
 
+/** Receives the error of each request that has reached a channel client. */
+export type FailureListener = (channel: ChannelClient, error: unknown) => void;
+
 export class ChannelClientCache {
   readonly #pinnedIdOf: PinnedChannelIdLookup;
+  readonly #onFailure: FailureListener | undefined;
   readonly #client: Client;
   readonly #orderer: LocalOrderer | null;
   readonly #known = new Map<string, CachedChannel>();
@@ -79,7 +83,9 @@ export class ChannelClientCache {
     client: Client,
     orderer: LocalOrderer | null,
     pinnedIdOf: PinnedChannelIdLookup = () => null,
+    onFailure?: FailureListener,
   ) {
+    this.#onFailure = onFailure;
     this.#pinnedIdOf = pinnedIdOf;
     this.#client = client;
     this.#orderer = orderer;
@@ -110,6 +116,7 @@ export class ChannelClientCache {
         await channel.info({ timeoutMs: READ_TIMEOUT_MS });
         throw new CairnError(channelMismatch(name, channelId, channel.channelId!));
       } catch (error) {
+        this.#onFailure?.(channel, error);
         if (!(error instanceof CairnError) || error.code !== 'CHANNEL_MISMATCH') throw error;
         const present = error.refusal.channelId;
         if (present === undefined || present === channel.channelId) throw error;

@@ -42,6 +42,7 @@ import { type Identity, rejectedIdentity, rejectionFor } from './access/identity
 import { CLIENT_CLOSED_STATUS, RequestRecorder } from './access/request-recorder.ts';
 import {
   ChannelClientCache,
+  type FailureListener,
   type LocalOrderer,
   type PinnedChannelIdLookup,
   READ_TIMEOUT_MS,
@@ -76,6 +77,7 @@ export interface GatewayOptions {
   readonly natsServers: readonly string[];
   readonly orderer: LocalOrderer | null;
   readonly pinnedIdOf?: PinnedChannelIdLookup;
+  readonly onChannelFailure?: FailureListener;
   /** Lets the console control a local cluster. Omitted for all other clusters. */
   readonly local?: LocalControls;
   readonly streamsMax: number;
@@ -147,7 +149,12 @@ export class Gateway {
     this.app = createApp(options, {
       client,
       isLoginRejected: () => bus.isLoginRejected === true,
-      channels: new ChannelClientCache(client, orderer, options.pinnedIdOf),
+      channels: new ChannelClientCache(
+        client,
+        orderer,
+        options.pinnedIdOf,
+        options.onChannelFailure,
+      ),
       ...createSurveys(options),
       raftStatusRelay: this.#raftStatusRelay,
       streams: this.#streams,

@@ -8,9 +8,11 @@ import {
   type ServerOptions,
   startServer,
 } from '@cairn/http';
+import { structuredWaitLog, WaitState } from '@cairn/toolkit';
 import { warnOfExpiries } from '@cairn/transport';
 import { AccessLogFile } from './access/access-log-file.ts';
 import { RequestRecorder } from './access/request-recorder.ts';
+import { ChannelOutages } from './channel-outages.ts';
 import { Gateway, type GatewayOptions, routes } from './gateway.ts';
 
 export interface ListenerOptions extends ServerOptions {
@@ -25,12 +27,23 @@ export async function serveGateway(
   options: GatewayOptions & { readonly log: { warn: GatewayOptions['log']['error'] } },
   { tls, accessLog, ...listener }: ListenerOptions,
 ) {
-  const { log } = options;
+  const { log, bus } = options;
   const certificate = tls && new Certificate(tls);
   const file = accessLog ? new AccessLogFile(accessLog.file, log) : null;
   const recorder = new RequestRecorder(routes, file, accessLog?.reads === true);
-  const gateway = new Gateway({ ...options, recorder, isSecure: tls !== undefined });
+  const waits = new WaitState(structuredWaitLog(log));
+  // An orderer reports its own connection and channels.
+  const outages = options.orderer === null ? new ChannelOutages(bus, log) : null;
+  if (outages !== null) waits.watchConnection(bus);
+  const gateway = new Gateway({
+    ...options,
+    recorder,
+    isSecure: tls !== undefined,
+    onChannelFailure: (channel, error) => outages?.noteFailure(channel, error),
+  });
   const close = async (server?: RunningServer): Promise<void> => {
+    waits.close();
+    outages?.close();
     gateway.close();
     await server?.close();
     await recorder.close();
@@ -82,8 +95,10 @@ export async function serveGateway(
       droppedLogLines: file?.droppedLines,
       failingKeyRefreshes: gateway.failingKeyRefreshes,
       isAuthUnavailable: gateway.isAuthUnavailable,
-      isConnected: options.bus.connected,
+      isConnected: bus.connected,
+      waitingChannels: outages?.waiting.length,
     }),
+    waitingChannels: () => outages?.waiting ?? [],
     /** Reopens the access log, and reads the certificate without waiting for the next check. */
     reloadFiles: () => {
       file?.reopen();

@@ -21,3 +21,4 @@ export {
 } from './settings/yaml-file.ts';
 export * from './streams.ts';
 export * from './until.ts';
+export * from './wait-state.ts';

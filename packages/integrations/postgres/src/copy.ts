@@ -6,7 +6,7 @@
  * `transactions`, and every row of `transactions` can be proved.
  */
 
-import type { ChannelClient, Place, VerifiedBlock } from '@cairn/client';
+import type { ChannelClient, ConnectionListener, Place, VerifiedBlock } from '@cairn/client';
 import { type CopyCertificate, certifyCopy } from '@cairn/client/internal';
 import type { LightClient } from '@cairn/client/verification';
 import { formatList } from '@cairn/toolkit';
@@ -28,6 +28,8 @@ export interface CopyOptions {
    * when the copy started.
    */
   readonly onBlocks: (height: number, target?: number) => void;
+  /** Reports why the stream of blocks is waiting. */
+  readonly onConnectionChange: ConnectionListener;
 }
 
 /**
@@ -133,6 +135,8 @@ export async function transactionBytesMaxOf(
 }
 
 export class BlockCopier {
+  /** True while every block that has arrived is in the tables. */
+  isIdle = false;
   readonly #options: CopyOptions;
   #handoversFrom = 1;
   /** The channel's height when the copy started. */
@@ -144,13 +148,13 @@ export class BlockCopier {
 
   /** Copies blocks until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
-    const { channel, database, onBlocks } = this.#options;
+    const { channel, database, onBlocks, onConnectionChange } = this.#options;
     const position = await latestStoredPosition(database);
     this.#handoversFrom = Number((await queryOne(database, nextHandover)).next);
     onBlocks(position === null ? 0 : position.number + 1);
     const queue = new BlockQueue();
     const follow = async (until: AbortSignal): Promise<void> => {
-      const blocks = channel.follow({ from: position ?? 0, until });
+      const blocks = channel.follow({ from: position ?? 0, until, onConnectionChange });
       for await (const block of blocks) await queue.add(block, until);
     };
     await runTogether(signal, [follow, (until) => this.#writeAll(queue, until)]);
@@ -161,7 +165,9 @@ export class BlockCopier {
     const light = await channel.light();
     this.#target = (await channel.info({ signal })).height;
     while (!signal.aborted) {
+      this.isIdle = true;
       const blocks = await queue.take(signal);
+      this.isIdle = false;
       if (blocks.length > 0) await this.#write(blocks, light, signal);
     }
   }

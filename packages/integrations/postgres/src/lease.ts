@@ -2,6 +2,7 @@
  * A lease ensures that only one of several instances is active. It expires by the database's clock.
  */
 import { randomUUID } from 'node:crypto';
+import type { WaitState } from '@cairn/toolkit';
 import type { Database } from './database.ts';
 import { LeaseLost } from './errors.ts';
 
@@ -28,17 +29,19 @@ UPDATE "SCHEMA".ledger SET problem = $2 WHERE lease_holder = $1 OR lease_until <
 
 export class Lease {
   readonly holder = randomUUID();
-  /** The error that is blocking this instance. Each renewal stores it for `cairn status`. */
-  problem: string | null = null;
   readonly #database: Database;
+  readonly #waits: Pick<WaitState, 'problem'>;
 
-  constructor(database: Database) {
+  /** Each renewal stores the problem of `waits` for `cairn status`. */
+  constructor(database: Database, waits: Pick<WaitState, 'problem'>) {
     this.#database = database;
+    this.#waits = waits;
   }
 
   /** Acquires or extends the lease. Returns false if another instance holds it. */
   async take(): Promise<boolean> {
-    return (await this.#database.query(renew, [this.holder, this.problem])).length === 1;
+    const problem = this.#waits.problem?.message ?? null;
+    return (await this.#database.query(renew, [this.holder, problem])).length === 1;
   }
 
   async renew(): Promise<void> {
@@ -49,8 +52,8 @@ export class Lease {
    * Stores `problem` without extending the lease. Failures are ignored, because the error being
    * recorded may also block this write.
    */
-  async recordProblem(): Promise<void> {
-    await this.#database.query(recordProblem, [this.holder, this.problem]).catch(() => {});
+  async recordProblem(problem: string): Promise<void> {
+    await this.#database.query(recordProblem, [this.holder, problem]).catch(() => {});
   }
 
   async release(): Promise<void> {

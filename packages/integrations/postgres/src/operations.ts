@@ -8,7 +8,7 @@
 
 import type { Client } from '@cairn/client';
 import type { OperationsAddress, RunningServer } from '@cairn/http';
-import { describeFailure, pause } from '@cairn/toolkit';
+import { describeFailure, pause, type WaitState } from '@cairn/toolkit';
 import type { Gauge } from 'prom-client';
 import type { Database } from './database.ts';
 import { toPostgresError } from './errors.ts';
@@ -18,6 +18,7 @@ export interface OperationsOptions extends OperationsAddress {
   readonly channel: string;
   readonly database: Database;
   readonly client: Client;
+  readonly waits: WaitState;
 }
 
 interface Reading {
@@ -35,8 +36,8 @@ type Metric = readonly [help: string, valueIn: (reading: Reading) => number | nu
  */
 const metrics: Readonly<Record<string, Metric>> = {
   cairn_postgres_working: [
-    '1 while an instance of "cairn postgres" is updating the tables. 0 if no instance is active or the database is unreachable.',
-    ({ status }) => Number(status?.isWorking ?? false),
+    '1 while an instance of "cairn postgres" is updating the tables. 0 while `/readyz` reports a problem.',
+    ({ problem }) => Number(problem === null),
   ],
   cairn_postgres_lag_blocks: [
     'Committed blocks that have not been copied to the tables.',
@@ -79,15 +80,19 @@ async function readSyncStatus({ database, client }: OperationsOptions): Promise<
 
 /** Resolves once the server is listening. `close` stops both the server and the polling. */
 export async function startOperations(options: OperationsOptions): Promise<RunningServer> {
-  const { channel } = options;
+  const { channel, waits } = options;
   // Loaded on demand, because these modules are needed only when an operations port is set.
   const { json, rejectWith, serveOperations } = await import('@cairn/http');
   const { default: prometheus } = await import('prom-client');
   let reading = unknown('The tables have not been read yet.');
+  const current = (): Reading => ({
+    ...reading,
+    problem: reading.problem ?? waits.problem?.message ?? null,
+  });
   const registry = new prometheus.Registry();
   for (const [name, [help, valueIn]] of Object.entries(metrics)) {
     function collect(this: Gauge): void {
-      const value = valueIn(reading) ?? null;
+      const value = valueIn(current()) ?? null;
       if (value === null) this.reset();
       else this.set({ channel }, value);
     }
@@ -95,7 +100,7 @@ export async function startOperations(options: OperationsOptions): Promise<Runni
   }
   const server = await serveOperations(options, async (path, method) => {
     if (method !== 'GET' && method !== 'HEAD') return rejectWith('METHOD_NOT_ALLOWED');
-    const { problem } = reading;
+    const { problem } = current();
     if (path === '/livez') return json(200, { live: true });
     if (path === '/readyz') {
       const channels = [{ channel, problem }];
@@ -112,9 +117,11 @@ export async function startOperations(options: OperationsOptions): Promise<Runni
     while (!stop.signal.aborted) {
       const stale = setTimeout(() => {
         reading = unknown(STALE_MESSAGE);
+        waits.report('status', { code: 'STATUS_UNAVAILABLE', message: STALE_MESSAGE });
       }, STALE_AFTER_MS).unref();
       reading = await readSyncStatus(options);
       clearTimeout(stale);
+      waits.report('status', null);
       await pause(READ_EVERY_MS, stop.signal);
     }
   })();

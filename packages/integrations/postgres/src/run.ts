@@ -6,7 +6,7 @@
  */
 
 import { CairnError, type ChannelClient, type Place } from '@cairn/client';
-import { pause } from '@cairn/toolkit';
+import { pause, type WaitState } from '@cairn/toolkit';
 import {
   BlockCopier,
   type CopyOptions,
@@ -29,8 +29,8 @@ export interface RunOptions extends Pick<CopyOptions, 'channel' | 'database' | '
    * is the height that the channel had when the copy started.
    */
   readonly onWork: (height: number | null, target?: number) => void;
-  /** Reports a transient error, or null once it has cleared. The loop resumes automatically. */
-  readonly onProblem: (error: Error | null) => void;
+  /** Receives each transient error and its end. The loop resumes automatically. */
+  readonly waits: WaitState;
 }
 
 const RENEW_EVERY_MS = 3_000;
@@ -40,37 +40,29 @@ const RETRY_MS = 1_000;
  */
 const RECOVERED_AFTER_MS = 8_000;
 
-/** Reports the current error of the database or the outbox, or null once that error has cleared. */
-type Report = (source: 'database' | 'outbox', error: Error | null) => void;
-
 export async function runPostgres(options: RunOptions): Promise<void> {
-  const { channel, database, signal, onWork, onProblem, isSigned } = options;
+  const { channel, database, signal, onWork, waits, isSigned } = options;
   const { channelId } = await channel.info({ signal });
   const bytesMax = await transactionBytesMaxOf(channel, isSigned);
   const ledger = { channel: channel.name, channelId, bytesMax };
-  const lease = new Lease(database);
-  const errors: Record<string, Error | null> = {};
-  const report: Report = (source, error) => {
-    errors[source] = error;
-    const current = errors.database ?? errors.outbox ?? null;
-    if (current !== null || lease.problem !== null) onProblem(current);
-    lease.problem = current?.message ?? null;
-  };
+  const lease = new Lease(database, waits);
   // A failure of the first connection is fatal, so that a wrong address is reported immediately.
   await database.query('SELECT');
   try {
     while (!signal.aborted) {
       try {
         const isCurrent = await openSchema(database, ledger);
-        if (isCurrent && (await lease.take())) await runWithLease(options, lease, report);
+        if (isCurrent && (await lease.take())) await runWithLease(options, lease);
         else {
           onWork(null);
-          report('outbox', null);
-          report('database', null);
+          waits.report('outbox', null);
+          waits.report('database', null);
         }
       } catch (error) {
-        if (!signal.aborted) await handleFailure(options, lease, report, error);
+        if (!signal.aborted) await handleFailure(options, lease, error);
       }
+      // The stream has ended with the round, so it cannot report that its outage is over.
+      if (!signal.aborted) waits.report('stream', null);
       await pause(RETRY_MS, signal);
     }
   } finally {
@@ -79,9 +71,9 @@ export async function runPostgres(options: RunOptions): Promise<void> {
 }
 
 /** Records an error for `cairn status`, and rethrows it unless it is transient. */
-async function handleFailure(options: RunOptions, lease: Lease, report: Report, caught: unknown) {
+async function handleFailure(options: RunOptions, lease: Lease, caught: unknown) {
   if (caught instanceof LeaseLost) return;
-  const { channel, database } = options;
+  const { channel, database, waits } = options;
   const lost =
     suggestsDivergence(caught) &&
     (await findLostBlocks(channel, database).catch((failure: unknown) =>
@@ -89,9 +81,8 @@ async function handleFailure(options: RunOptions, lease: Lease, report: Report, 
     ));
   const error = (lost || toPostgresError(caught)) as Error;
   const isTemporary = isRetryable(error);
-  if (isTemporary) report('database', error);
-  else lease.problem = error.message;
-  await lease.recordProblem();
+  if (isTemporary) waits.report('database', error);
+  await lease.recordProblem(error.message);
   if (!isTemporary) throw error;
 }
 
@@ -106,21 +97,22 @@ function explainUnfinishedCheck(original: CairnError, failure: unknown): CairnEr
   return new CairnError({ ...rejection, error: { ...rejection.error, message } });
 }
 
-async function runWithLease(options: RunOptions, lease: Lease, report: Report): Promise<void> {
-  const { channel, database, signal, onWork } = options;
+async function runWithLease(options: RunOptions, lease: Lease): Promise<void> {
+  const { channel, database, signal, onWork, waits } = options;
   const startMs = performance.now();
   let height = 0;
   const onBlocks = (now: number, target?: number): void => {
     height = now;
     onWork(height, target);
-    if (target !== undefined) report('database', null);
+    if (target !== undefined) waits.report('database', null);
   };
-  const copier = new BlockCopier({ ...options, lease, onBlocks });
+  const onConnectionChange = waits.listenerFor('stream');
+  const copier = new BlockCopier({ ...options, lease, onBlocks, onConnectionChange });
   const outbox = new Outbox({
     ...options,
     lease,
     height: () => height,
-    onObstacle: (error) => report('outbox', error),
+    onObstacle: (error) => waits.report('outbox', error),
     onContradiction: async () => {
       const lost = await findLostBlocks(channel, database);
       if (lost !== null) throw lost;
@@ -128,7 +120,8 @@ async function runWithLease(options: RunOptions, lease: Lease, report: Report): 
   });
   const keepLease = async (until: AbortSignal): Promise<void> => {
     while (!until.aborted) {
-      if (performance.now() - startMs > RECOVERED_AFTER_MS) report('database', null);
+      const hasRecovered = copier.isIdle && performance.now() - startMs > RECOVERED_AFTER_MS;
+      if (hasRecovered) waits.report('database', null);
       await lease.renew();
       await requireNoInterference(database, 'write');
       const known = height;

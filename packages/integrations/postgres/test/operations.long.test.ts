@@ -59,7 +59,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     const { cluster, server } = setting;
     await cluster.kill('orderer1');
     server.sql(`INSERT INTO cairn.outbox (id, payload) VALUES ('waits', 'x'), ('too', 'y')`);
-    await untilTold({ working: 1, waiting_rows: 2, refused_rows: 0 });
+    await untilTold({ working: 0, waiting_rows: 2, refused_rows: 0 });
     expect((await requested('/readyz'))[0]).toBe(503);
     await cluster.start('orderer1');
     await untilTold({ working: 1, lag_blocks: 0, waiting_rows: 0, refused_rows: 0 });

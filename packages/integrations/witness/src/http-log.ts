@@ -1,8 +1,9 @@
 /** Reads a channel's transparency log over HTTP, with limits on response size and time. */
 
 import type { LightFetch } from '@cairn/client/verification';
-import { readAtMost } from '@cairn/toolkit';
+import { type LeaderSource, readAtMost } from '@cairn/toolkit';
 import { cairnError, parseFetchRequest } from '@cairn/transport';
+import { z } from 'zod';
 
 /**
  * Rotates through the servers, starting each `update` with the next server and skipping failures.
@@ -21,6 +22,30 @@ export function fetchFromAny(logs: readonly LightFetch[]): LightFetch {
     }
     throw failure;
   };
+}
+
+const infoSchema = z.object({ leader: z.string().nullable() });
+
+/**
+ * Asks the REST API at each URL for the channel's leader. The leader counts as missing only if a
+ * server reports that and none knows a leader, because a cache may serve nothing but the log.
+ */
+export function leaderFromAny(
+  name: string,
+  urls: readonly string[],
+  get: (url: string) => Promise<Response>,
+): LeaderSource {
+  const read = async (url: string) => infoSchema.parse(await (await get(url)).json());
+  const info = async () => {
+    let leaderless: { leader: null } | null = null;
+    for (const url of urls) {
+      const reply = await read(url).catch(() => null);
+      if (reply?.leader === null) leaderless = { leader: null };
+      else if (reply !== null) return reply;
+    }
+    return leaderless ?? { leader: 'unknown' };
+  };
+  return { name, info };
 }
 
 /** Exceeds the size of the proof of the largest config block. */

@@ -2,9 +2,8 @@
 
 import { KEY_PATTERN, type VerifiedBlock } from '@cairn/client';
 import { checkTxId, LedgerError } from '@cairn/ledger';
-import { type Cancellable, type Clock, exitCodes, realClock } from '@cairn/platform';
-import { usageError } from '@cairn/toolkit';
-import type { Bus } from '@cairn/transport';
+import { exitCodes } from '@cairn/platform';
+import { usageError, WaitState } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand } from '../../framework/command.ts';
 import { withConnection } from '../../framework/connection.ts';
@@ -21,8 +20,8 @@ import {
 } from '../../framework/options.ts';
 import { timeSchema } from '../../since.ts';
 import { type Bound, ID_PREFIX, idOf, timeOf } from '../../terminal/period.ts';
-import type { Terminal } from '../../terminal/terminal.ts';
 import { TrailPrinter } from '../../terminal/trail-printer.ts';
+import { terminalWaitLog } from '../../terminal/wait-log.ts';
 import { followArchive } from '../../verify/follow-archive.ts';
 
 const afterSchema = z
@@ -57,49 +56,6 @@ function describeOpenRange(last: z.infer<typeof afterSchema> | undefined, since?
   if (last !== undefined) start = `--after ${last.number}:${last.hash} as the only start`;
   else if (since !== undefined) start = `--since ${since.toISOString()}`;
   return `This range is incomplete: no block is at or after --until yet, so blocks can still be added to it. To miss none, continue with ${start}.`;
-}
-
-/** Shorter outages, such as a NATS server restart, are not reported. */
-const DISCONNECT_NOTICE_MS = 2_000;
-
-/** Returns a stream listener that reports a lasting outage with its reason, and the end of the outage. */
-export function reportOutages(
-  bus: Pick<Bus, 'onConnectionChange' | 'connected' | 'problem'>,
-  terminal: Pick<Terminal, 'note'>,
-  clock: Pick<Clock, 'after'>,
-): Cancellable & { onConnectionChange(connected: boolean, reason: Error | null): void } {
-  let waiting: Cancellable | null = null;
-  let isReported = false;
-  let isOver = false;
-  const report = (reason: Error | null) => {
-    isReported = true;
-    const cause = bus.connected
-      ? `No orderer has resumed the stream; see "cairn status".${reason ? ` It ended with: "${reason.message}"` : ''}`
-      : `No connection to NATS. ${bus.problem ?? 'Check the server.'}`;
-    terminal.note(`${cause} Retrying until you press Ctrl-C.`);
-  };
-  const onConnectionChange = (connected: boolean, reason: Error | null) => {
-    waiting?.cancel();
-    if (isOver) return;
-    waiting = connected ? null : clock.after(DISCONNECT_NOTICE_MS, () => report(reason));
-    if (connected && isReported) terminal.note('Connected again.');
-    if (connected) isReported = false;
-  };
-  // A stream that is already interrupted does not report the loss of NATS, and neither does a range.
-  let streamFailure: Error | null = null;
-  bus.onConnectionChange((connected) =>
-    onConnectionChange(connected && streamFailure === null, streamFailure),
-  );
-  return {
-    onConnectionChange: (connected, reason) => {
-      streamFailure = reason;
-      onConnectionChange(connected, reason);
-    },
-    cancel: () => {
-      isOver = true;
-      waiting?.cancel();
-    },
-  };
 }
 
 const LIVE_OPTIONS = [
@@ -226,7 +182,8 @@ export const followCommand = defineCommand({
         throw usageError('--until reads existing blocks, so it cannot start at --from next.');
       }
       terminal.endWithReader(exitCodes.done);
-      const outages = reportOutages(bus, terminal, realClock);
+      const waits = new WaitState(terminalWaitLog(terminal));
+      waits.watchConnection(bus);
       const channel = client.channel(name);
       const printer = new TrailPrinter(terminal, input);
       try {
@@ -238,7 +195,7 @@ export const followCommand = defineCommand({
           terminal.note(`Following ${name}. Press Ctrl-C to stop.`);
         }
         const range = { from, since, signal };
-        const live = { ...range, onConnectionChange: outages.onConnectionChange };
+        const live = { ...range, onConnectionChange: waits.listenerFor('stream') };
         if (printer.printsTransactions && until === undefined) {
           for await (const group of channel.followTransactions({ ...live, keyPrefix })) {
             printer.printGroup(group);
@@ -269,7 +226,7 @@ export const followCommand = defineCommand({
         if (signal.aborted) return { exitCode: exitCodes.interrupted };
         throw error;
       } finally {
-        outages.cancel();
+        waits.close();
       }
     });
   },

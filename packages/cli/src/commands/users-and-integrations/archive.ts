@@ -20,6 +20,7 @@ import {
   untilInterrupted,
   usageError,
   verificationFailed,
+  WaitState,
 } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import { z } from 'zod';
@@ -38,6 +39,7 @@ import {
 import { readStateFile, withStateFileName } from '../../given-file.ts';
 import { tick } from '../../terminal/present.ts';
 import { withProgress } from '../../terminal/progress.ts';
+import { terminalWaitLog } from '../../terminal/wait-log.ts';
 
 const schema = z.object({
   channel: optionalChannelOption,
@@ -76,6 +78,7 @@ async function archive(
   channel: ChannelClient,
   input: Input,
   session: Session,
+  waits: WaitState,
   requireSameDirectory: () => Promise<void>,
 ): Promise<Result> {
   const { signal, terminal } = session;
@@ -109,7 +112,7 @@ async function archive(
   }
   let archiver: Archiver | null = null;
   let isChecked = !input.check;
-  return await retryTransient(session, async () => {
+  return await retryTransient(signal, waits, async () => {
     const before = archiver;
     // After a failure, a new archiver rescans the files, since a write may have been interrupted.
     archiver = null;
@@ -130,29 +133,27 @@ async function archive(
   });
 }
 
-/**
- * Repeats `work` until it returns a result or is interrupted. Reports each transient error once.
- */
+/** Repeats `work` until it returns a result or is interrupted. */
 async function retryTransient(
-  { signal, terminal }: Session,
+  signal: AbortSignal,
+  waits: WaitState,
   work: () => Promise<Result | null>,
 ): Promise<Result> {
-  let reportedCode: string | null = null;
+  let failure: Error | null = null;
   while (!signal.aborted) {
     try {
       const result = await work();
       if (result !== null) return result;
-      reportedCode = null;
+      failure = null;
     } catch (error) {
       if (signal.aborted) break;
       if (!isTransient(error)) throw error;
-      const { code, message } = describeFailure(error);
-      if (reportedCode !== code) terminal.note(`cairn: ${message} Retrying.`);
-      reportedCode = code;
+      failure = error as Error;
     }
+    waits.report('archive', failure);
     await pause(POLL_INTERVAL_MS, signal);
   }
-  if (reportedCode !== null) throw interrupted();
+  if (failure !== null) throw interrupted();
   return {};
 }
 
@@ -223,18 +224,26 @@ export const archiveCommand = defineCommand({
     const files = serve === undefined ? null : await import('@cairn/archiver/files');
     const server = await files?.serveArchive(root, serve!, hosts);
     if (server) terminal.note(`Serving ${root} on port ${server.port}.`);
+    const waits = new WaitState(terminalWaitLog(terminal));
     try {
       if (channel === undefined || pinned === null) {
         await untilInterrupted(signal);
         return {};
       }
       const copy = (): Promise<Result> =>
-        withConnection(input, session, ({ client }) => {
+        withConnection(input, session, ({ client, bus }) => {
           const reader = client.channel(channel, { ...(state && { state }) });
-          return archive(reader, input, session, pinned.requireSame);
+          if (!input.once) {
+            waits.watchConnection(bus);
+            // With its own channel client, a mismatch cannot move `reader` to another ledger.
+            waits.watchLeader(client.channel(channel, { verify: false }));
+          }
+          const work = archive(reader, input, session, waits, pinned.requireSame);
+          return work.finally(() => waits.close());
         });
       if (server === undefined) return await copy();
-      return await retryTransient(session, copy).catch(async (error: unknown) => {
+      return await retryTransient(signal, waits, copy).catch(async (error: unknown) => {
+        waits.close();
         // Keep serving, because orderers need the existing files even if archiving has failed.
         const { message } = describeFailure(withStateFileName(error, input.state));
         terminal.note(
@@ -246,6 +255,7 @@ export const archiveCommand = defineCommand({
     } catch (error) {
       throw signal.aborted ? interrupted() : withStateFileName(error, input.state);
     } finally {
+      waits.close();
       await server?.close();
     }
   },

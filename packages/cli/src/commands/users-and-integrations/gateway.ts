@@ -181,7 +181,9 @@ async function startOperations(input: Input, gateway: RunningGateway, bus: Conne
     if (method !== 'GET' && method !== 'HEAD') return rejectWith('METHOD_NOT_ALLOWED');
     if (path === '/livez') return json(200, { live: true });
     if (path === '/healthz') {
-      return healthResponse(bus.connected ? null : 'There is no connection to NATS.');
+      if (!bus.connected) return healthResponse('There is no connection to NATS.');
+      const waiting = gateway.waitingChannels();
+      return json(200, { healthy: true, problem: null, ...(waiting.length > 0 && { waiting }) });
     }
     if (path !== '/metrics') {
       return rejectWith('NOT_FOUND', { message: 'Not found. Use /livez, /healthz or /metrics.' });

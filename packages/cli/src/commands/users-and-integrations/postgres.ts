@@ -7,7 +7,7 @@
 
 import { authorFile } from '@cairn/cluster';
 import type { Database, RunOptions } from '@cairn/postgres';
-import { describeFailure, formatCount, interrupted } from '@cairn/toolkit';
+import { formatCount, interrupted, WaitState } from '@cairn/toolkit';
 import { z } from 'zod';
 import {
   type CommandSession,
@@ -30,6 +30,7 @@ import {
 import { readStateFile, withStateFileName } from '../../given-file.ts';
 import { urlOf } from '../../terminal/present.ts';
 import { type ProgressBar, progressBar } from '../../terminal/progress.ts';
+import { terminalWaitLog } from '../../terminal/wait-log.ts';
 import { schemaOption, withDatabase } from './postgres-tables.ts';
 
 const schema = z.object({
@@ -53,12 +54,11 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** Returns callbacks that report each change of state once, and the progress of a long copy. */
+/** Reports each change of state once, and the progress of a long copy. */
 function createReporter(input: Input, { terminal }: Session) {
   const { channel, json } = input;
   let lastReported = '';
-  let height: number | null = null;
-  let isBlocked = false;
+  let height: number | null | undefined;
   let bar: ProgressBar | null = null;
   const stopProgress = (): void => {
     bar?.stop();
@@ -66,7 +66,7 @@ function createReporter(input: Input, { terminal }: Session) {
   };
   const reportState = (): void => {
     const event = height === null ? 'waiting' : 'working';
-    if (isBlocked || lastReported === event) return;
+    if (height === undefined || waits.problem !== null || lastReported === event) return;
     lastReported = event;
     const sentence =
       height === null
@@ -84,15 +84,19 @@ function createReporter(input: Input, { terminal }: Session) {
     bar ??= progressBar(terminal, `copying the blocks of ${channel}`, target);
     bar.update(blocks);
   };
-  const onProblem: RunOptions['onProblem'] = (error) => {
-    stopProgress();
-    isBlocked = error !== null;
-    if (error === null) return reportState();
-    const { message } = describeFailure(error);
-    if (lastReported !== message) terminal.note(`cairn: ${message} Retrying.`);
-    lastReported = message;
-  };
-  return { onWork, onProblem, stopProgress };
+  const log = terminalWaitLog(terminal);
+  const waits = new WaitState({
+    waiting: (problem) => {
+      stopProgress();
+      lastReported = '';
+      log.waiting(problem);
+    },
+    resumed: () => {
+      log.resumed();
+      reportState();
+    },
+  });
+  return { onWork, waits, stopProgress };
 }
 
 const SHUTDOWN_GRACE_MS = 3_000;
@@ -110,18 +114,23 @@ async function runConnector(
   const author =
     input.author === undefined ? undefined : authorFile(session.clusterDir, input.author);
   const state = readStateFile(input.state);
-  await withConnection(input, session, async ({ client }) => {
+  await withConnection(input, session, async ({ client, bus }) => {
     const channel = client.channel(input.channel, { author, ...(state && { state }) });
     const isSigned = author !== undefined;
     const { operationsHost: host, operationsPort: port } = input;
-    const listener = port === undefined ? null : { ...input, host, port, database, client };
+    const { stopProgress, onWork, waits } = createReporter(input, session);
+    const listener = port === undefined ? null : { ...input, host, port, database, client, waits };
     const operations = listener && (await startOperations(listener));
     if (operations !== null) {
       const url = `${urlOf(host, operations.port)}/metrics`;
       terminal.print(input.json ? JSON.stringify({ event: 'listening', url }) : `Metrics: ${url}`);
     }
-    const { stopProgress, ...reporter } = createReporter(input, session);
-    await runPostgres({ channel, database, isSigned, signal, ...reporter })
+    waits.watchConnection(bus);
+    // A standby has no stream. The polls use their own channel client, because a mismatch would
+    // otherwise move the connector's client to another ledger of the same name.
+    waits.watchLeader(client.channel(input.channel, { verify: false }));
+    await runPostgres({ channel, database, isSigned, signal, onWork, waits })
+      .finally(() => waits.close())
       .finally(stopProgress)
       .finally(() => operations?.close());
   });

@@ -3,8 +3,8 @@
  * is consistent with the previous one. With `--policy`, it also collects the cosignatures of outside
  * witnesses. Runs until SIGTERM or Ctrl-C.
  *
- * A fork or other problem does not stop the witness. It reports the problem once, keeps serving the
- * last checkpoint that it signed, and returns 503 from `/healthz`.
+ * A fork, a missing leader or another problem does not stop the witness. It reports the problem once,
+ * keeps serving the last checkpoint that it signed, and returns 503 from `/healthz`.
  */
 import { existsSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
@@ -16,12 +16,14 @@ import { nodeCrypto, withoutSpaces } from '@cairn/platform';
 import {
   describeFailure,
   formatCount,
+  type Problem,
   pause,
+  RECHECK_INTERVAL_MS,
   readTextOrFail,
   untilInterrupted,
   usageError,
+  WaitState,
 } from '@cairn/toolkit';
-import type { Problem } from '@cairn/witness';
 import {
   boundedGet,
   Collector,
@@ -29,6 +31,7 @@ import {
   createKeyFile,
   fetchFromAny,
   type HttpResponse,
+  leaderFromAny,
   openWitnessKey,
   readKeyFile,
   readLogKey,
@@ -38,7 +41,7 @@ import {
 } from '@cairn/witness';
 import { z } from 'zod';
 import { defineCommand, type Result, type Session } from '../../framework/command.ts';
-import { withConnection } from '../../framework/connection.ts';
+import { type ConnectedSession, withConnection } from '../../framework/connection.ts';
 import {
   connectionOptionNames,
   connectionOptions,
@@ -129,12 +132,31 @@ interface TrustAnchor {
 }
 
 type GivenGenesis = ReturnType<typeof readGenesis>;
-type OpenLightClient = (
-  genesis: GivenGenesis,
-  anchor: TrustAnchor,
-) => LightClient | Promise<LightClient>;
 
-function createHttpOpener({ from = [], tokenFile, timeoutMs }: Input): OpenLightClient {
+/** Reads channels over NATS or HTTP. */
+interface ChannelSource {
+  openLight(genesis: GivenGenesis, anchor: TrustAnchor): LightClient | Promise<LightClient>;
+  /** Reports the outages that `openLight` cannot see. */
+  watch(genesis: GivenGenesis, waits: WaitState): void;
+}
+
+/** A lost quorum is noticed this soon, unless the operator has chosen to poll less often. */
+const leaderIntervalMs = ({ intervalMs }: Input): number => Math.max(intervalMs, 5_000);
+
+function createNatsSource({ client, bus, input }: ConnectedSession<Input>): ChannelSource {
+  const open = ({ bytes: genesis, channel, channelId }: GivenGenesis) =>
+    client.channel(channel, { genesis, channelId });
+  return {
+    openLight: (genesis, anchor) => open(genesis).light(anchor),
+    watch: (genesis, waits) => {
+      waits.watchConnection(bus);
+      waits.watchLeader(open(genesis), leaderIntervalMs(input));
+    },
+  };
+}
+
+function createHttpSource(input: Input): ChannelSource {
+  const { from = [], tokenFile, timeoutMs } = input;
   let token = tokenFile && withoutSpaces(readTextOrFail(tokenFile));
   const get = (url: string): Promise<Response> => {
     // Reread the token file, because a witness usually runs for longer than a token is valid. The
@@ -142,13 +164,16 @@ function createHttpOpener({ from = [], tokenFile, timeoutMs }: Input): OpenLight
     if (tokenFile && existsSync(tokenFile)) token = withoutSpaces(readTextOrFail(tokenFile));
     return boundedGet(url, timeoutMs, { ...(token && { Authorization: `Bearer ${token}` }) });
   };
-  return ({ bytes, channel, channelId }, anchor) => {
-    const logs = from.map((url) => {
-      const base = url.replace(/\/+$/, '').replace(/\/v1$/, '');
-      return fetchFromLog(`${base}/v1/channels/${channel}/log/${channelId}`, get);
-    });
-    const fetch = fetchFromAny(logs);
-    return new LightClient({ ...anchor, genesis: bytes, fetch, crypto: nodeCrypto });
+  const urlsOf = (channel: string): string[] =>
+    from.map((url) => `${url.replace(/\/+$/, '').replace(/\/v1$/, '')}/v1/channels/${channel}`);
+  return {
+    openLight: ({ bytes, channel, channelId }, anchor) => {
+      const logs = urlsOf(channel).map((url) => fetchFromLog(`${url}/log/${channelId}`, get));
+      const fetch = fetchFromAny(logs);
+      return new LightClient({ ...anchor, genesis: bytes, fetch, crypto: nodeCrypto });
+    },
+    watch: ({ channel }, waits) =>
+      waits.watchLeader(leaderFromAny(channel, urlsOf(channel), get), leaderIntervalMs(input)),
   };
 }
 
@@ -242,19 +267,22 @@ function readPolicies({ logKey: keyFile, policy: files, data }: Input, channelCo
 
 const witnessAddress = httpAddress.regex(/^\w+:\/\/[^/?#@]+(\/[^?#]*)?$/);
 
-/** A witnessed channel, and the problem that currently prevents signing, if any. */
+/** A witnessed channel, and the state of its polls. */
 interface WatchedChannel {
   readonly genesis: GivenGenesis;
   readonly witnessed: WitnessedChannel;
   readonly collector: Collector | null;
-  problem: Problem | null;
+  readonly waits: WaitState;
+  /** True once a checkpoint has been verified since startup. */
+  hasVerified: boolean;
 }
 
-async function witness(
-  input: Input,
-  session: Session,
-  openLight: OpenLightClient,
-): Promise<Result> {
+const STARTING = { code: 'STARTING', message: 'No checkpoint has been verified since startup.' };
+
+const problemOf = ({ waits, hasVerified }: WatchedChannel): Problem | null =>
+  waits.problem ?? (hasVerified ? null : STARTING);
+
+async function witness(input: Input, session: Session, source: ChannelSource): Promise<Result> {
   const { terminal, signal } = session;
   const { host, port, json, data: directory } = input;
   const all = readAllGenesis(input);
@@ -274,12 +302,20 @@ async function witness(
       // Opens the light client. A saved state takes precedence over the command-line trust anchor,
       // because the witness must stay consistent with the checkpoints that it has signed.
       openLight: (state) =>
-        openLight(genesis, (state === null && given) || { state, checkpoint: null }),
+        source.openLight(genesis, (state === null && given) || { state, checkpoint: null }),
     });
     const origin = outside && (witnessed.signed?.origin ?? originOf(input, genesis, given));
     const collector = outside ? openCollector(input, session, genesis, outside, origin!) : null;
-    const problem = { code: 'STARTING', message: 'No checkpoint has been verified since startup.' };
-    watched.push({ genesis, witnessed, collector, problem });
+    const waits = new WaitState({
+      waiting: (problem) => {
+        const { channel } = genesis;
+        if (json) terminal.print(JSON.stringify({ event: 'problem', channel, ...problem }));
+        terminal.note(`cairn: ${problem.message}`);
+      },
+      resumed: () => reportSigning(each, input, session, url),
+    });
+    const each: WatchedChannel = { genesis, witnessed, collector, waits, hasVerified: false };
+    watched.push(each);
   }
   const server = await serveWitness({ host, port }, (path) => handleRequest(path, watched));
   const url = urlOf(host, (server.address() as AddressInfo).port);
@@ -288,9 +324,15 @@ async function witness(
   const newKeyNotice = `\nThis is a new key, stored in ${data}. Clients that have an earlier key of this witness will reject its signatures. To keep the earlier key, restart with its --data directory.`;
   const sentence = `The witness is listening on ${url}. Its public key for clients:\n${vkey}${isNew ? newKeyNotice : ''}`;
   terminal.print(json ? JSON.stringify({ event: 'started', vkey, url, data, isNew }) : sentence);
-  for (const each of watched) void watch(each, input, session, url);
+  for (const each of watched) {
+    source.watch(each.genesis, each.waits);
+    void watch(each, input, session, url);
+  }
   await untilInterrupted(signal);
-  for (const { collector } of watched) collector?.close();
+  for (const { collector, waits } of watched) {
+    collector?.close();
+    waits.close();
+  }
   server.close();
   server.closeAllConnections();
   return {};
@@ -326,12 +368,12 @@ const servedCheckpointOf = ({ witnessed, collector }: WatchedChannel) =>
 
 function handleRequest(path: string, watched: readonly WatchedChannel[]): HttpResponse | null {
   if (path === '/healthz') {
-    const isHealthy = watched.every(({ problem }) => problem === null);
+    const isHealthy = watched.every((each) => problemOf(each) === null);
     const channels = watched.map((each) => {
-      const { genesis, collector, problem } = each;
+      const { genesis, collector } = each;
       const { channel, channelId } = genesis;
       const height = servedCheckpointOf(each)?.size ?? 0;
-      return { channel, channelId, height, problem, ...collector?.health };
+      return { channel, channelId, height, problem: problemOf(each), ...collector?.health };
     });
     return [isHealthy ? 200 : 503, { channels }];
   }
@@ -343,28 +385,32 @@ function handleRequest(path: string, watched: readonly WatchedChannel[]): HttpRe
   return found ? [200, formatNote(found)] : null;
 }
 
-/** Polls and signs one channel, reporting each change of status once. */
+/** Polls and signs one channel. */
 async function watch(watched: WatchedChannel, input: Input, session: Session, url: string) {
-  const { intervalMs, json } = input;
-  const { terminal, signal } = session;
-  const { channel } = watched.genesis;
+  const { signal } = session;
+  const { waits } = watched;
   while (!signal.aborted) {
     const problem = await poll(watched, input);
     if (signal.aborted) return;
-    const hasChanged = problem?.code !== watched.problem?.code;
-    watched.problem = problem;
-    if (hasChanged && problem !== null) {
-      if (json) terminal.print(JSON.stringify({ event: 'problem', channel, ...problem }));
-      terminal.note(`cairn: ${problem.message}`);
-    } else if (hasChanged) {
-      const { origin, size: height } = servedCheckpointOf(watched)!;
-      const address = `${url}${checkpointPath(origin)}`;
-      const sentence = `${channel}: signed, with ${formatCount(height, 'block')}: ${address}`;
-      const event = { event: 'signing', channel, height, url: address };
-      terminal.print(json ? JSON.stringify(event) : sentence);
+    if (problem === null && !watched.hasVerified) {
+      watched.hasVerified = true;
+      if (waits.problem === null) reportSigning(watched, input, session, url);
     }
-    await pause(intervalMs, signal);
+    waits.report('checkpoint', problem);
+    // An outage that has not been reported yet may be brief, and must not outlast its cause.
+    const isUnconfirmed = problem !== null && waits.problem === null;
+    await pause(Math.min(input.intervalMs, isUnconfirmed ? RECHECK_INTERVAL_MS : Infinity), signal);
   }
+}
+
+function reportSigning(watched: WatchedChannel, input: Input, { terminal }: Session, url: string) {
+  if (!watched.hasVerified) return;
+  const { channel } = watched.genesis;
+  const { origin, size: height } = servedCheckpointOf(watched)!;
+  const address = `${url}${checkpointPath(origin)}`;
+  const sentence = `${channel}: signed, with ${formatCount(height, 'block')}: ${address}`;
+  const event = { event: 'signing', channel, height, url: address };
+  terminal.print(input.json ? JSON.stringify(event) : sentence);
 }
 
 async function poll({ genesis, witnessed, collector }: WatchedChannel, input: Input) {
@@ -413,11 +459,9 @@ export const witnessCommand = defineCommand({
   },
   run: async (input, session) => {
     if (input.registration) return register(input);
-    if (input.from !== undefined) return await witness(input, session, createHttpOpener(input));
-    return await withConnection(input, session, ({ client }) =>
-      witness(input, session, ({ bytes: genesis, channel, channelId }, anchor) =>
-        client.channel(channel, { genesis, channelId }).light(anchor),
-      ),
+    if (input.from !== undefined) return await witness(input, session, createHttpSource(input));
+    return await withConnection(input, session, (connected) =>
+      witness(input, session, createNatsSource(connected)),
     );
   },
 });

@@ -10,11 +10,13 @@ import {
   CairnError,
   type ChannelClient,
   type Configuration,
+  type ConnectionListener,
   jsonOf,
   type VerifiedBlock,
 } from '@cairn/client';
 import { findFirstIndex } from '@cairn/ledger';
 import { errnoOf } from '@cairn/platform/files';
+import { structuredWaitLog, WaitState } from '@cairn/toolkit';
 import { LINGER } from '@cairn/transport';
 import { type BlockSigner, type DerivedBlock, hashOf, signedBlock } from '../blocks.ts';
 import type { ChannelConfiguration } from '../configuration/channel.ts';
@@ -94,6 +96,7 @@ interface PendingTransaction {
 
 export class FollowedChannel {
   readonly #options: FollowedChannelOptions;
+  readonly #waits: WaitState;
   readonly #stop = new AbortController();
   /** Aborting this controller restarts the Cairn block stream from the store's last block. */
   #round = new AbortController();
@@ -125,6 +128,7 @@ export class FollowedChannel {
 
   constructor(options: FollowedChannelOptions) {
     this.#options = options;
+    this.#waits = new WaitState(structuredWaitLog(options.log));
     options.store.onRewind = () => {
       options.log.warn({ from: this.height }, 'A stored block is damaged: deriving it again');
       this.#round.abort();
@@ -155,6 +159,17 @@ export class FollowedChannel {
     return (
       this.failure === null && this.#hasContact && this.#cairnHeight >= this.#cairnHeightAtStart
     );
+  }
+
+  /**
+   * The reason why the adapter cannot order or deliver new blocks, or null. Without a leader, it
+   * keeps serving the stored blocks, because no other adapter can do more.
+   */
+  get problem(): string | null {
+    const delay = this.isServing
+      ? null
+      : 'The adapter cannot reach Cairn or has not caught up yet.';
+    return this.failure ?? this.authorProblem ?? this.#waits.problem?.message ?? delay;
   }
 
   /** Throws unless the current derivation rule permits a change to `next`. */
@@ -221,6 +236,7 @@ export class FollowedChannel {
   close(): void {
     this.failure ??= 'This adapter has left the channel.';
     this.#stop.abort();
+    this.#waits.close();
     clearTimeout(this.#cut);
     clearTimeout(this.#lost);
     this.#wake();
@@ -233,15 +249,21 @@ export class FollowedChannel {
       try {
         await this.#followCairn();
       } catch (error) {
-        if (this.#round.signal.aborted) continue;
-        const isFull = errnoOf(error) === 'ENOSPC';
-        if (!isFull && !(error instanceof CairnError && error.retryable)) throw error;
-        const what = isFull ? 'No disk space for the next block' : 'Cannot reach Cairn';
-        this.#options.log.warn({ reason: (error as Error).message }, what);
-        if (isFull) this.#waitForCairn();
-        await sleep(RETRY_MS);
+        if (!this.#round.signal.aborted) await this.#pauseAfter(error);
       }
+      // The stream has ended with the round, so it cannot report that its outage is over.
+      this.#waits.report('stream', null);
     }
+  }
+
+  /** Rethrows the error unless it is transient. */
+  async #pauseAfter(error: unknown): Promise<void> {
+    if (errnoOf(error) === 'ENOSPC') {
+      this.#waits.report('round', { code: 'ENOSPC', message: 'No disk space for the next block.' });
+      this.#waitForCairn();
+    } else if (error instanceof CairnError && error.retryable) this.#waits.report('round', error);
+    else throw error;
+    await sleep(RETRY_MS);
   }
 
   /** Stops serving, so that peers and clients use another adapter until this one has caught up. */
@@ -263,7 +285,11 @@ export class FollowedChannel {
     this.#cairnHeightAtStart = height;
     const { block: number, previousHash: hash } = position ?? {};
     const from = number === undefined || hash === undefined ? 1 : { number: number - 1, hash };
-    const onConnectionChange = (connected: boolean): void => this.#onConnectionChange(connected);
+    const reportOutage = this.#waits.listenerFor('stream');
+    const onConnectionChange: ConnectionListener = (connected, reason) => {
+      reportOutage(connected, reason);
+      this.#onConnectionChange(connected);
+    };
     let hasSettings = false;
     for await (const next of orders.follow({ from, until: signal, onConnectionChange })) {
       // Read the settings that applied at this block, because the latest settings may specify a
@@ -274,6 +300,7 @@ export class FollowedChannel {
       this.#processBlock(next, next.number === number ? (position?.index ?? 0) : 0, first);
       this.#cairnHeight = next.number + 1;
       if (this.#cairnHeight === height) this.#options.log.info({}, 'Serving the channel');
+      if (this.#cairnHeight >= height) this.#waits.report('round', null);
       this.#scheduleCut();
       this.#wake();
     }
@@ -499,6 +526,7 @@ export class FollowedChannel {
 
   #fail(error: unknown): void {
     if (this.#stop.signal.aborted) return;
+    this.#waits.close();
     this.failure = error instanceof Error ? error.message : String(error);
     this.#options.log.error({ reason: this.failure }, 'Stopped serving the channel');
     this.#wake();

@@ -30,6 +30,11 @@ const definitions = {
     '1 if the adapter is serving the channel, or 0 if peers must use another adapter.',
     ['channel', 'ledger'],
   ],
+  front_channel_is_working: [
+    'Gauge',
+    '1 if the adapter can order transactions and deliver new blocks, or 0 if `/healthz` gives a reason why it cannot.',
+    ['channel'],
+  ],
   front_certificate_expire_timestamp_seconds: [
     'Gauge',
     'Unix time at which the TLS certificate or the block signing certificate expires.',

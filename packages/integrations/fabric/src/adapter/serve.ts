@@ -36,15 +36,18 @@ export interface RunningAdapter {
   close(): Promise<void>;
 }
 
-/** Builds the `/healthz` response in Fabric's format, plus a `failing` list of channel names. */
+/**
+ * Builds the `/healthz` response in Fabric's format, plus a `failing` list of channel names. A channel
+ * without a leader is listed under `waiting`, and does not fail the check: every adapter would fail
+ * together, and peers could no longer fetch the stored blocks.
+ */
 function healthOf(adapter: Adapter): Response {
-  const failed = [...adapter.channels].flatMap(([component, channel]) => {
-    const delay = channel.isServing
-      ? null
-      : 'The adapter cannot reach Cairn or has not caught up yet.';
-    const reason = channel.failure ?? channel.authorProblem ?? delay;
-    return reason === null ? [] : { component, reason };
-  });
+  const failed: { component: string; reason: string }[] = [];
+  const waiting: typeof failed = [];
+  for (const [component, { problem: reason, isServing, authorProblem }] of adapter.channels) {
+    if (reason === null) continue;
+    (isServing && authorProblem === null ? waiting : failed).push({ component, reason });
+  }
   for (const [component, reason] of adapter.lost) failed.push({ component, reason });
   const isHealthy = failed.length === 0;
   const health = {
@@ -52,17 +55,21 @@ function healthOf(adapter: Adapter): Response {
     time: new Date().toISOString(),
     ...(!isHealthy && { failed_checks: failed }),
     failing: failed.map(({ component }) => component),
+    ...(waiting.length > 0 && { waiting }),
   };
   const headers = { 'Content-Type': 'application/json' };
   return new Response(`${JSON.stringify(health)}\n`, { status: isHealthy ? 200 : 503, headers });
 }
 
 async function metricsOf(adapter: Adapter, metrics: Metrics): Promise<Response> {
-  metrics.reset('ledger_blockchain_height', 'front_channel_is_serving');
-  for (const [channel, { height, isServing, ledger }] of adapter.channels) {
+  metrics.reset('ledger_blockchain_height', 'front_channel_is_serving', 'front_channel_is_working');
+  for (const [channel, { height, isServing, ledger, problem }] of adapter.channels) {
     metrics.add('ledger_blockchain_height', { channel }, height);
     metrics.add('front_channel_is_serving', { channel, ledger }, Number(isServing));
+    metrics.add('front_channel_is_working', { channel }, Number(problem === null));
   }
+  for (const channel of adapter.lost.keys())
+    metrics.add('front_channel_is_working', { channel }, 0);
   const headers = { 'Content-Type': 'text/plain; version=0.0.4' };
   return new Response(await metrics.text(), { headers });
 }

@@ -6,6 +6,7 @@ import { cairnProgram, environmentWithoutSettings } from '@cairn/test/support/co
 import { type GuardedProcess, startGuarded } from '@cairn/test/support/guarded-process';
 import { type PostgresServer, startPostgres } from '@cairn/test/support/postgres-server';
 import { until } from '@cairn/test/support/until';
+import { WaitState } from '@cairn/toolkit';
 import pg from 'pg';
 import { onTestFinished } from 'vitest';
 import { Database, runPostgres, type TablesAudit, verifyTables } from '../../src/index.ts';
@@ -56,6 +57,13 @@ export class Setting {
     const database = new Database(address, schema, {});
     const [problems, messages]: [string[], string[]] = [[], []];
     let height: number | null | undefined;
+    const waits = new WaitState({
+      waiting: ({ code, message }) => {
+        problems.push(code);
+        messages.push(message);
+      },
+      resumed: () => {},
+    });
     const ended = runPostgres({
       channel,
       database,
@@ -64,12 +72,11 @@ export class Setting {
       onWork: (now) => {
         height = now;
       },
-      onProblem: (error) => {
-        if (error === null) return;
-        problems.push(`${Reflect.get(error, 'code')}`);
-        messages.push(error.message);
-      },
-    }).finally(() => database.close());
+      waits,
+    }).finally(() => {
+      waits.close();
+      return database.close();
+    });
     ended.catch((error) => messages.push(error.message));
     const end = async (): Promise<void> => {
       stop.abort();

@@ -9,6 +9,7 @@ export interface HttpReadings {
   readonly failingKeyRefreshes: number;
   readonly isAuthUnavailable: boolean;
   readonly isConnected: boolean;
+  readonly waitingChannels: number | undefined;
 }
 
 const optional = (help: string, read: (http: HttpReadings) => number | undefined) => ({
@@ -51,5 +52,9 @@ export const httpMetricTable = {
   cairn_http_nats_connected: optional(
     '1 while the REST API has a connection to NATS, and 0 otherwise.',
     ({ isConnected }) => Number(isConnected),
+  ),
+  cairn_http_waiting_channels: optional(
+    'Channels for which a request has failed, and whose leader `cairn gateway` has been unable to reach since. Absent on orderers.',
+    ({ waitingChannels }) => waitingChannels,
   ),
 } as const;
