@@ -657,6 +657,15 @@ spec:
             summary: The REST API of {{ $labels.instance }} rejects every request
             description: "{{ $labels.instance }} cannot use its users file or access file, and answers with 503. Ordering is not affected."
             runbook_url: docs/operations/alerts.md#cairnrestapiclosed
+        - alert: CairnGatewayWaiting
+          expr: cairn_http_waiting_channels > 0 or (cairn_http_nats_connected == 0 and cairn_http_waiting_channels)
+          for: 2m
+          labels:
+            severity: warning
+          annotations:
+            summary: The gateway {{ $labels.instance }} cannot submit transactions
+            description: For 2 minutes, {{ $labels.instance }} has been unable to reach NATS, or the leader of a requested channel.
+            runbook_url: docs/operations/alerts.md#cairngatewaywaiting
         - alert: CairnKeyRefreshFailing
           expr: cairn_http_failing_issuers > 0
           for: 10m
@@ -770,7 +779,7 @@ spec:
             severity: warning
           annotations:
             summary: The PostgreSQL tables of {{ $labels.channel }} are behind
-            description: For 5 minutes, {{ $labels.instance }} has reported rows pending for over a minute, more than 64 blocks missing from the tables, or no active "cairn postgres" instance.
+            description: For 5 minutes, {{ $labels.instance }} has reported rows pending for over a minute, more than 64 blocks missing from the tables, or a problem that stops "cairn postgres".
             runbook_url: docs/operations/alerts.md#cairntablesbehind
         - alert: CairnRowsRefused
           expr: cairn_postgres_refused_rows > 0
@@ -782,6 +791,15 @@ spec:
             runbook_url: docs/operations/alerts.md#cairnrowsrefused
     - name: cairn-fabric
       rules:
+        - alert: CairnFabricAdapterWaiting
+          expr: front_channel_is_working == 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: The Fabric adapter {{ $labels.instance }} cannot order transactions in {{ $labels.channel }}
+            description: For 5 minutes, {{ $labels.instance }} has been unable to order transactions or deliver new blocks of {{ $labels.channel }}.
+            runbook_url: docs/operations/alerts.md#cairnfabricadapterwaiting
         - alert: CairnFabricCertificateExpires
           expr: front_certificate_expire_timestamp_seconds - time() < 14 * 86400
           labels:

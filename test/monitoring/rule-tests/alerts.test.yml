@@ -226,6 +226,10 @@ tests:
       - eval_time: 50m
         alertname: CairnRowsRefused
       - eval_time: 50m
+        alertname: CairnGatewayWaiting
+      - eval_time: 50m
+        alertname: CairnFabricAdapterWaiting
+      - eval_time: 50m
         alertname: CairnOrdererRestarting
   - name: "a channel that nobody leads"
     interval: 15s
@@ -1522,7 +1526,7 @@ tests:
             exp_annotations:
               summary: "The PostgreSQL tables of mychannel are behind"
               runbook_url: docs/operations/alerts.md#cairntablesbehind
-              description: 'For 5 minutes, shop has reported rows pending for over a minute, more than 64 blocks missing from the tables, or no active "cairn postgres" instance.'
+              description: 'For 5 minutes, shop has reported rows pending for over a minute, more than 64 blocks missing from the tables, or a problem that stops "cairn postgres".'
           - exp_labels:
               job: cairn
               channel: mychannel
@@ -1531,7 +1535,64 @@ tests:
             exp_annotations:
               summary: "The PostgreSQL tables of mychannel are behind"
               runbook_url: docs/operations/alerts.md#cairntablesbehind
-              description: 'For 5 minutes, reports has reported rows pending for over a minute, more than 64 blocks missing from the tables, or no active "cairn postgres" instance.'
+              description: 'For 5 minutes, reports has reported rows pending for over a minute, more than 64 blocks missing from the tables, or a problem that stops "cairn postgres".'
+  - name: "gateways and Fabric adapters that wait, unless only briefly"
+    interval: 15s
+    input_series:
+      - series: 'cairn_http_nats_connected{job="cairn",instance="revoked"}'
+        values: "0x30"
+      - series: 'cairn_http_waiting_channels{job="cairn",instance="revoked"}'
+        values: "0x30"
+      - series: 'cairn_http_nats_connected{job="cairn",instance="leaderless"}'
+        values: "1x30"
+      - series: 'cairn_http_waiting_channels{job="cairn",instance="leaderless"}'
+        values: "2x30"
+      - series: 'cairn_http_nats_connected{job="cairn",instance="brief"}'
+        values: "1x9 0x2 1x18"
+      - series: 'cairn_http_waiting_channels{job="cairn",instance="brief"}'
+        values: "0x30"
+      - series: 'cairn_http_nats_connected{job="cairn",instance="orderer1"}'
+        values: "0x30"
+      - series: 'front_channel_is_working{job="cairn",instance="adapter1",channel="trial"}'
+        values: "0x30"
+      - series: 'front_channel_is_working{job="cairn",instance="adapter2",channel="trial"}'
+        values: "0x4 1x25"
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: CairnGatewayWaiting
+      - eval_time: 3m
+        alertname: CairnGatewayWaiting
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: revoked
+              severity: warning
+            exp_annotations:
+              summary: "The gateway revoked cannot submit transactions"
+              runbook_url: docs/operations/alerts.md#cairngatewaywaiting
+              description: "For 2 minutes, revoked has been unable to reach NATS, or the leader of a requested channel."
+          - exp_labels:
+              job: cairn
+              instance: leaderless
+              severity: warning
+            exp_annotations:
+              summary: "The gateway leaderless cannot submit transactions"
+              runbook_url: docs/operations/alerts.md#cairngatewaywaiting
+              description: "For 2 minutes, leaderless has been unable to reach NATS, or the leader of a requested channel."
+      - eval_time: 4m
+        alertname: CairnFabricAdapterWaiting
+      - eval_time: 6m
+        alertname: CairnFabricAdapterWaiting
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              instance: adapter1
+              channel: trial
+              severity: warning
+            exp_annotations:
+              summary: "The Fabric adapter adapter1 cannot order transactions in trial"
+              runbook_url: docs/operations/alerts.md#cairnfabricadapterwaiting
+              description: "For 5 minutes, adapter1 has been unable to order transactions or deliver new blocks of trial."
   - name: "two refused rows"
     interval: 15s
     input_series:
