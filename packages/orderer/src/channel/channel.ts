@@ -413,7 +413,9 @@ export class Channel {
   receiveRemoval(from: string, block: number): void {
     this.membership.cancelStalledJoin(block);
     const isWaiting =
-      this.#record.state === 'failed' ? this.membership.awaitsInvitation : this.leaderName === null;
+      this.#record.state === 'failed'
+        ? this.membership.awaitsInvitation
+        : this.leaderName === null || this.membership.isLearnerWithoutLeader;
     if (!isWaiting || !this.membership.receiveRemoval(from, block)) return;
     // This orderer will not learn the outcome of its pending submissions.
     this.submissions.endAll('NOT_LEADER');

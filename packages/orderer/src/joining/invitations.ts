@@ -36,6 +36,11 @@ interface InvitationSeries {
   readonly count: number;
 }
 
+const mayHaveMissedRemoval = ({ membership }: Channel): boolean =>
+  membership.awaitsInvitation ||
+  membership.isJoinStalled ||
+  (membership.isLearnerWithoutLeader && membership.isCurrent);
+
 export class Invitations {
   readonly #orderer: JoiningOrderer;
   readonly #outbound: NoticeSender;
@@ -59,8 +64,9 @@ export class Invitations {
     if (this.#ticks % INVITATION_INTERVAL_TICKS !== 0) return;
     for (const channel of this.#orderer.channels()) {
       const { membership } = channel;
+      membership.checkLeader();
       if (channel.isLeader) this.#inviteTo(channel);
-      else if (membership.awaitsInvitation || membership.isJoinStalled) this.#queryAll(channel);
+      else if (mayHaveMissedRemoval(channel)) this.#queryAll(channel);
     }
   }
 

@@ -108,6 +108,22 @@ export class Membership {
   }
 
   /**
+   * Whether this node has no vote and hears no leader. It neither forgets its leader nor requests
+   * votes, so it learns of a removal only by asking.
+   */
+  get isLearnerWithoutLeader(): boolean {
+    const { log, orderer, leader, peers, state } = this.#channel;
+    const node = log.config.nodes.find(({ directory }) => directory === orderer.directory);
+    return node?.votes === false && state !== 'failed' && leader.isMissingFor(0, peers);
+  }
+
+  /** A learner that hears its old leader again gets no event from Raft, so call this regularly. */
+  checkLeader(): void {
+    const { leader, peers } = this.#channel;
+    if (this.#isOutdated && !leader.isMissingFor(0, peers)) this.leaderKnown();
+  }
+
+  /**
    * Handles a report of a removal during a join, which the log will never show. It affects only
    * readiness, and only until another block arrives.
    */
@@ -169,6 +185,15 @@ export class Membership {
   get isInMembers(): boolean {
     const { log, orderer } = this.#channel;
     return log.config.members.some(({ name }) => name === orderer.ordererName);
+  }
+
+  /**
+   * Whether this orderer knows that it was removed from a channel that continues. It may still have
+   * its vote, and may never learn that the removal has completed.
+   */
+  get wasRemoved(): boolean {
+    if (this.#channel.log.config.removed === true) return false;
+    return this.#isOutdated || (!this.isInMembers && !this.isJoining);
   }
 
   /** Whether this orderer is still a member of the channel, as far as it knows. */

@@ -14,6 +14,11 @@ import type { PeerTable } from './peer-table.ts';
 
 const EXCHANGE_INTERVAL_TICKS = 10;
 const VERSION_OFFER_INTERVAL_TICKS = 100;
+/**
+ * The successor of a replaced peer counts each frame for the retired key as a forgery. The frames do
+ * not stop altogether, because a key in one channel proves nothing about another channel.
+ */
+const REPLACED_PEER_INTERVAL_TICKS = 600;
 
 const isParticipating = ({ membership }: Channel): boolean => membership.isParticipating;
 
@@ -63,6 +68,8 @@ export class ClockExchange {
     const peers = this.#peersIn(channels);
     for (const peer of peers) peer.countSecond(this.#orderer.ports.memberBus.connected);
     for (const peer of this.#receiversIn(channels, peers)) {
+      if (this.#ticks % REPLACED_PEER_INTERVAL_TICKS !== 0 && this.#table.seemsReplaced(peer))
+        continue;
       const isKnown = peer.clock.wallMs !== null;
       if (!isKnown || !reached.has(peer)) this.#send(peer, !isKnown);
       if (this.#ticks % VERSION_OFFER_INTERVAL_TICKS === 0) this.#heartbeats.offerNewest(peer);

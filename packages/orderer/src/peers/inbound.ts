@@ -186,8 +186,12 @@ export class Inbound {
       this.#deps.unknownPeerKeys.unauthenticated(from);
       channel?.fence.checks.suspect(from);
     }
-    // A former member may have changed its key, and its name would give a forger no authority.
-    return checked === 'badCode' && !this.#deps.table.isMemberName(from) ? 'notMember' : checked;
+    return checked === 'badCode' ? this.#rejectWrongKey(from, channel) : checked;
+  }
+
+  /** The frame is dropped either way, but only `badCode` counts as a forgery. */
+  #rejectWrongKey(name: string, channel?: Channel): LinkDropReason {
+    return this.#deps.table.knowsCurrentKey(name, channel) ? 'badCode' : 'notMember';
   }
 
   /**
@@ -446,7 +450,8 @@ export class Inbound {
     for (const head of heads) {
       const channel = this.#channelOf(head.channelId);
       if (channel === undefined) this.#drop('unknownChannel');
-      else if (this.#deps.table.of(channel, sender.name) !== sender) this.#drop('badCode');
+      else if (this.#deps.table.of(channel, sender.name) !== sender)
+        this.#drop(this.#rejectWrongKey(sender.name, channel));
       else this.#runOrFail(channel, () => channel.certification.receive(sender.name, head));
     }
     return null;
@@ -475,7 +480,8 @@ export class Inbound {
     }
     // The frame was authenticated with one key, but this channel might list a different key for the
     // sender's name.
-    if (this.#deps.table.of(channel, sender.name) !== sender) return 'badCode';
+    if (this.#deps.table.of(channel, sender.name) !== sender)
+      return this.#rejectWrongKey(sender.name, channel);
     const { membership } = channel;
     if (membership.isFutureNode(node) && this.#isFormerMember(channel, sender)) return 'notMember';
     const from = membership.senderOf({ name: sender.name, node, directory });

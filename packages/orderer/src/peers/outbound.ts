@@ -154,7 +154,7 @@ export class Outbound {
   addHead(channel: Channel, to: string, head: Head): void {
     const peer = this.#deps.table.of(channel, to);
     const { membership } = channel;
-    if (peer === null || membership.isKeyUnlisted) return;
+    if (peer === null || membership.isKeyUnlisted || mayBeRetired(peer, channel)) return;
     if (peer.isHeard || membership.isParticipating)
       getOrCreate(this.#heads, peer, () => []).push(head);
   }
@@ -188,7 +188,7 @@ export class Outbound {
   /** Sends at most one query and one reply per tick to each member. */
   sendCommitNotice(channel: Channel, to: MemberId, notice: CommitNotice): void {
     const peer = this.#isFirst(channel, to, notice.kind) ? this.#peerOf(channel, to) : null;
-    if (peer === null) return;
+    if (peer === null || mayBeRetired(peer, channel)) return;
     this.#publisher.toMember(
       peer,
       channel,
@@ -265,6 +265,13 @@ export class Outbound {
     this.#heads.clear();
   }
 }
+
+/**
+ * An orderer that is behind takes its peers' keys from old blocks, and a receiver counts a MAC for its
+ * retired key as a forgery. The handshake confirms a key with one frame for all channels.
+ */
+const mayBeRetired = (peer: Peer, { membership }: Channel): boolean =>
+  peer.state === 'new' && (membership.isJoining || membership.isLearnerWithoutLeader);
 
 function originOf({ channelId, membership }: Channel): FrameOrigin {
   const { idInFrames: node, directory } = membership;

@@ -11,6 +11,7 @@
  */
 import { type ChannelConfig, type ConfigAt, decodeGenesis, equalBytes } from '@cairn/ledger';
 import { getOrCreate } from '@cairn/platform';
+import { NORMAL_LAG_MAX } from '@cairn/transport';
 import type { Channel } from '../channel/channel.ts';
 import { orNull } from '../errors.ts';
 import { keyIn } from '../membership/own-membership.ts';
@@ -61,7 +62,7 @@ export class PeerTable {
   constructor(
     orderer: Pick<
       OrdererRecord,
-      'ordererName' | 'crypto' | 'signer' | 'ports' | 'store' | 'channels'
+      'ordererName' | 'crypto' | 'signer' | 'ports' | 'store' | 'channels' | 'catchUp'
     >,
   ) {
     this.#orderer = orderer;
@@ -110,13 +111,28 @@ export class PeerTable {
     return configs.some((config) => keyIn(config, name) === key);
   }
 
-  /** Returns whether the latest configuration of any local channel lists this name. */
-  isMemberName(name: string): boolean {
-    const listsName = (channel: Channel): boolean => {
-      const peer = this.of(channel, name);
-      return peer !== null && this.isListed(channel, peer);
-    };
-    return this.#orderer.channels().some(listsName) || this.#keysOutside(name).length > 0;
+  /** Returns whether the channel's log is so far behind that the keys in it may be retired. */
+  isReplaying(channel: Channel): boolean {
+    return channel.membership.isJoining || this.#orderer.catchUp.behind(channel) > NORMAL_LAG_MAX;
+  }
+
+  /**
+   * Returns whether this orderer knows the current key of a member with this name, in the given
+   * channel or else in any. Only then is a wrong MAC evidence of a forgery. A former member may have
+   * changed its key, and its name would give a forger no authority.
+   */
+  knowsCurrentKey(name: string, channel?: Channel): boolean {
+    if (channel === undefined) {
+      const isKnown = this.#orderer.channels().some((each) => this.knowsCurrentKey(name, each));
+      return isKnown || this.#keysOutside(name).length > 0;
+    }
+    const peer = this.of(channel, name);
+    return peer !== null && this.isListed(channel, peer) && !this.isReplaying(channel);
+  }
+
+  /** Returns whether the peer is silent while an orderer with its name and another key is heard. */
+  seemsReplaced(peer: Peer): boolean {
+    return !peer.isHeard && this.named(peer.name).some(({ isHeard }) => isHeard);
   }
 
   /** Returns the learned configuration, unless a recovery has since abandoned its history. */

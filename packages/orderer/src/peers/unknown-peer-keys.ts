@@ -8,7 +8,7 @@
 
 import type { Hash } from '@cairn/ledger';
 import type { CatalogEntry } from '@cairn/store';
-import { NORMAL_LAG_MAX, rankOf } from '@cairn/transport';
+import { rankOf } from '@cairn/transport';
 import {
   fetchWalkedBlock,
   type HistorySource,
@@ -35,7 +35,7 @@ export class UnknownPeerKeys {
   #isRequestPending = false;
 
   constructor(
-    orderer: Pick<OrdererRecord, 'crypto' | 'store' | 'channels' | 'catchUp'>,
+    orderer: Pick<OrdererRecord, 'crypto' | 'store' | 'channels'>,
     table: PeerTable,
     fetch: Fetch,
   ) {
@@ -78,7 +78,8 @@ export class UnknownPeerKeys {
   #outdatedChannels(): readonly ChannelRef[] {
     const channels = this.#orderer.channels();
     const open = channels.filter(
-      (channel) => channel.leaderName === null || channel.problem || this.#isReplaying(channel),
+      (channel) =>
+        channel.leaderName === null || channel.problem || this.#table.isReplaying(channel),
     );
     const names = new Set(channels.map(({ name }) => name));
     const { store } = this.#orderer;
@@ -94,14 +95,10 @@ export class UnknownPeerKeys {
     this.#learnFrom(orderer, channelRef, channel, () => {
       // Two members that are both replaying history cannot learn their new keys from each other.
       const leader =
-        channel !== undefined && this.#isReplaying(channel) ? channel.leaderName : null;
+        channel !== undefined && this.#table.isReplaying(channel) ? channel.leaderName : null;
       if (leader === null || leader === orderer) return next();
       this.#learnFrom(leader, channelRef, channel, next);
     });
-  }
-
-  #isReplaying(channel: Channel): boolean {
-    return channel.membership.isJoining || this.#orderer.catchUp.behind(channel) > NORMAL_LAG_MAX;
   }
 
   #learnFrom(

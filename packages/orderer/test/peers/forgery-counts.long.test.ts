@@ -1,10 +1,10 @@
 /** Routine changes of keys and members must not look like forgery to `CairnForgedMessages`. */
 import { encodeKey, type OrdererName } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { kindOf } from '../../src/frames/envelope.ts';
-import type { MemoryCluster } from '../support/memory-cluster.ts';
-import { A, B, recoverOn, SURVIVOR, startCluster } from '../support/recovery.ts';
+import { MemoryCluster } from '../support/memory-cluster.ts';
+import { A, B, recoverChannel, recoverOn, SURVIVOR, startCluster } from '../support/recovery.ts';
 import {
   awaitVoters,
   changeMembers,
@@ -113,6 +113,87 @@ test.each(['its original key', 'a rotated key'])(
     expect(countForged(cluster)).toBeLessThan(ROUTINE_MAX);
   },
 );
+
+describe('with many channels', () => {
+  const channels = ['mychannel', ...Array.from({ length: 15 }, (_, at) => `channel${at}`)];
+
+  function startChannels(): MemoryCluster {
+    const cluster = new MemoryCluster({ seed: 8, orderers: 3, channels });
+    cluster.start();
+    for (const channel of channels) cluster.awaitLeader(channel);
+    cluster.world.runFor(2_000);
+    return cluster;
+  }
+
+  /** Follows `cairn orderer replace`. */
+  function replaceMachines(cluster: MemoryCluster, names: readonly string[]): void {
+    const change = (edit: Parameters<typeof changeMembers>[1]) => {
+      for (const channel of channels) changeMembers(cluster, edit, channel);
+    };
+    for (const name of names) if (cluster.node(name).orderer) cluster.kill(name);
+    cluster.world.runFor(3_000);
+    change((members) => members.filter(({ name }) => !names.includes(name)));
+    cluster.world.runFor(3_000);
+    const added = names.map((name) => {
+      cluster.wipe(name);
+      const signer = nodeCrypto.createSigner(cluster.world.random.bytes(32));
+      cluster.node(name).signer = signer;
+      cluster.start(name);
+      return {
+        name: name as OrdererName,
+        key: encodeKey(signer.publicKey),
+        role: 'voter' as const,
+      };
+    });
+    change((members) => [...members, ...added]);
+    awaitAllVoters(cluster);
+  }
+
+  function awaitAllVoters(cluster: MemoryCluster): void {
+    const hasVotes = (name: string) =>
+      channels.every((channel) => {
+        const membership = cluster.node(name).orderer!.channel(channel)?.membership;
+        return membership?.isMember && !membership.lacksVote;
+      });
+    expect(cluster.world.runUntil(() => [A, B, SURVIVOR].every(hasVotes), 60_000)).toBe(true);
+    cluster.world.runFor(3_000);
+  }
+
+  function rebuild(cluster: MemoryCluster): void {
+    for (const name of [A, B, SURVIVOR]) cluster.kill(name);
+    cluster.start(SURVIVOR);
+    cluster.world.runFor(5_000);
+    for (const channel of channels) recoverChannel(cluster, SURVIVOR, channel);
+    replaceMachines(cluster, [A, B]);
+  }
+
+  function loseDisk(cluster: MemoryCluster): void {
+    cluster.kill(A);
+    cluster.wipe(A);
+    cluster.start(A);
+    awaitAllVoters(cluster);
+  }
+
+  test.each([
+    ['a lost disk', loseDisk],
+    ['a rebuild from one orderer', rebuild],
+  ])('%s is not counted, even if the genesis block lists retired keys', (_, repair) => {
+    const cluster = startChannels();
+    replaceMachines(cluster, [SURVIVOR]);
+    repair(cluster);
+    // The count must not grow with the number of channels.
+    expect(countForged(cluster)).toBeLessThan(channels.length / 2);
+  });
+});
+
+test('a channel without a quorum that still lists a replaced key is not counted', () => {
+  const cluster = started(9);
+  for (const name of ['orderer2', 'orderer3']) remove(cluster, name, 'audit');
+  rotateKey(cluster, 'orderer4', NAMES);
+  const before = countForged(cluster);
+  cluster.world.runFor(60_000);
+  expect(countForged(cluster) - before).toBeLessThan(ALERT_THRESHOLD / 10);
+});
 
 /** Stops orderer4, and removes it from these channels without its knowledge. */
 function removeWhileDown(cluster: MemoryCluster, ...channels: string[]): void {

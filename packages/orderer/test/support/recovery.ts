@@ -14,14 +14,24 @@ export function submit(cluster: MemoryCluster, id: string, orderer?: string): vo
 /** Waits until the orderer has lost its quorum, and recovers the channel there. */
 export function recoverOn(cluster: MemoryCluster, name: string, administrator?: Signer): void {
   cluster.world.runFor(5_000);
+  recoverChannel(cluster, name, CHANNEL, administrator);
+}
+
+/** Recovers a channel that has already lost its quorum. */
+export function recoverChannel(
+  cluster: MemoryCluster,
+  name: string,
+  channel: string,
+  administrator?: Signer,
+): void {
   const request = (body: object) =>
-    cluster.call(subjects.admin(name, 'recover'), JSON.stringify({ channel: CHANNEL, ...body }));
+    cluster.call(subjects.admin(name, 'recover'), JSON.stringify({ channel, ...body }));
   const { hash, channelId } = request({ hash: null }).json;
   const [previousHash, id] = [asHash(fromHex(hash)), asHash(fromHex(channelId))];
   const target = { channelId: id, previousHash, orderer: name };
   const approvals = administrator ? [approveRecovery(administrator, target)] : [];
   expect(request({ hash, approvals }).json).toMatchObject({ recovered: true });
-  expect(cluster.world.runUntil(() => cluster.channelOf(name).isLeader, 5_000)).toBe(true);
+  expect(cluster.world.runUntil(() => cluster.channelOf(name, channel).isLeader, 5_000)).toBe(true);
   cluster.world.runFor(50);
 }
 
