@@ -1,6 +1,7 @@
 /** The entry point for deployments on machines. It is separate from the index because it loads LMDB. */
 export * from './machines/control.ts';
 export * from './machines/deploy.ts';
+export { findUnlistedAddresses, SHUTDOWN_ADVICE } from './machines/former-hosts.ts';
 export * from './machines/members.ts';
 export type { DeployContext } from './machines/quorum.ts';
 export * from './machines/remote-key.ts';

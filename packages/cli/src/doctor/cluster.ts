@@ -20,6 +20,7 @@ import {
 } from '@cairn/transport';
 import { checkOldBlocks, type OrdererArchives } from './archives.ts';
 import { type Finding, finding } from './finding.ts';
+import { adviseOnRecovery } from './recovery-advice.ts';
 import { checkSpareKey } from './spare-key.ts';
 import { findStoppedArchivers } from './stopped-archivers.ts';
 import { explainWrongKeys, type KeySources } from './wrong-keys.ts';
@@ -104,6 +105,7 @@ export function checkChannel(status: ChannelStatus): Finding[] {
     return [finding('channel', channel, 'ok', `${leader} leads; ${facts}. ${rating}`)];
   }
   const main = problems.find(({ code }) => code === cause) ?? problems[0];
+  const recovery = adviseOnRecovery(status);
   return problems.map((problem) => {
     const { severity, message, nextStep } = problem;
     const text = problem === main ? `${message} ${rating}` : message;
@@ -112,7 +114,7 @@ export function checkChannel(status: ChannelStatus): Finding[] {
       channel,
       severity === 'error' ? 'problem' : 'warning',
       text,
-      nextStep,
+      problem === main && recovery !== null ? `${nextStep} ${recovery}` : nextStep,
     );
   });
 }

@@ -3,7 +3,7 @@
  * because it would only report the same cause again.
  */
 import { existsSync } from 'node:fs';
-import { discoverChannels } from '@cairn/client/administration';
+import { discoverChannels, discoverOrderers } from '@cairn/client/administration';
 import { isSameServer, START_ADVICE } from '@cairn/client/internal';
 import {
   type AsAdministrator,
@@ -22,7 +22,7 @@ import {
   unfinishedRotations,
 } from '@cairn/cluster';
 import type { OrdererConfig } from '@cairn/daemon/config';
-import { CairnError, inboxPrefixOf } from '@cairn/transport';
+import { CairnError, inboxPrefixOf, withoutSecrets } from '@cairn/transport';
 import type { CommandSession, Session } from '../framework/command.ts';
 import {
   type ConnectionInput,
@@ -49,6 +49,7 @@ import {
   type Greeting,
   loginRemedy,
 } from './nats.ts';
+import { findFormerServers, findIsolatedServers } from './nats-cluster.ts';
 import { examineData, examineListeners, examineOrdererFiles, examineTokens } from './orderer.ts';
 import { examineOrganizationFiles, examinePartners } from './organization.ts';
 import { examineNatsProgram, examineNode } from './programs.ts';
@@ -84,7 +85,7 @@ export async function* examine(
   const orderers = setups.map(examineSetup);
   const configs = orderers.flatMap(({ config }) => config ?? []);
   const isUsable = setups.length === 0 || configs.length > 0;
-  const servers = isUsable ? await examineServers(input, configs, isLocal) : [];
+  const servers = isUsable ? await examineServers(input, session, configs, isLocal) : [];
   yield servers;
   if (input.config === undefined)
     yield [
@@ -236,6 +237,7 @@ function channelsOf(cluster: ClusterFile | null, configs: readonly OrdererConfig
 
 async function examineServers(
   input: DoctorInput,
+  session: CommandSession,
   configs: readonly OrdererConfig[],
   isLocal: boolean,
 ): Promise<Finding[]> {
@@ -251,7 +253,16 @@ async function examineServers(
   const found = await Promise.all(
     servers.map((server) => examineNatsServer(server, remedy, tls, greetings)),
   );
-  return [...found.flat(), ...checkRoutes(greetings), ...configs.flatMap(examineOwnExpiry)];
+  const isolated = await findIsolatedServers(greetings, (address, expected) => {
+    const server = servers.find((each) => withoutSecrets(each) === address);
+    return withConnection({ ...clientInputOf(input, configs), server }, session, (connection) =>
+      discoverOrderers(connection, expected),
+    );
+  });
+  const former =
+    input.config === undefined ? await findFormerServers(greetings, session.clusterDir) : [];
+  const routes = [...isolated, ...checkRoutes(greetings), ...former];
+  return [...found.flat(), ...routes, ...configs.flatMap(examineOwnExpiry)];
 }
 
 async function* examineLogins(

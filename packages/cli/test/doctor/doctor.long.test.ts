@@ -17,8 +17,10 @@ import { openLmdbDisk, Store, withLmdbDisk } from '@cairn/store';
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
+import { freePorts } from '@cairn/test/support/ports';
 import { cairn } from '@cairn/test/support/session';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { connectNatsBus } from '@cairn/transport';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { Finding } from '../../src/doctor/finding.ts';
 
 let clusterDir: ClusterDirectory;
@@ -121,6 +123,79 @@ describe('cairn doctor', () => {
     expect(problems[0]?.remedy).toContain('cairn up');
     expect(found(diagnosis, 'data')[0]?.message).toContain('will be created at the first start');
     expect(found(diagnosis, 'ports')).toHaveLength(6);
+  });
+});
+
+describe('a NATS cluster', () => {
+  /** Starts one server for each function, which returns its settings from all route URLs. */
+  async function startServers(...settings: ((routes: string) => string)[]) {
+    const ports = await freePorts(2 * settings.length);
+    const routePorts = ports.splice(settings.length);
+    const routes = routePorts.map((port) => `"nats://127.0.0.1:${port}"`).join(',');
+    const started = settings.map(async (settingsOf, at) => {
+      const configuration = settingsOf(`routes: [${routes}]`)
+        .replace('cluster {', `cluster { name: cairn, listen: "127.0.0.1:${routePorts[at]}",`)
+        .replace('PORT', `${ports[at]}`);
+      const server = await startNatsServer({ configuration, port: ports[at]! });
+      onTestFinished(() => server.stop());
+      return server;
+    });
+    return await Promise.all(started);
+  }
+
+  /** Answers service discovery on each server, as an orderer without channels does. */
+  async function advertiseOrderers(servers: readonly TestNatsServer[]): Promise<void> {
+    for (const [at, { url }] of servers.entries()) {
+      const bus = await connectNatsBus({
+        servers: [url],
+        name: 'test',
+        credentials: { kind: 'none' },
+      });
+      onTestFinished(() => bus.close());
+      const metadata = { orderer: `orderer${at + 1}` };
+      bus.serve({ version: '0.1.0', description: 'An orderer', metadata, endpoints: [] });
+      bus.flush();
+    }
+  }
+
+  const checkRoutesOf = async (...servers: TestNatsServer[]) =>
+    found(await diagnose('--server', servers.map(({ url }) => url).join(',')), 'routes');
+
+  const isRouted = (server: TestNatsServer) => server.log().includes('Route connection created');
+
+  test('is a problem if no server has a route, and must not be recovered', async () => {
+    const isolated = () => 'cluster { routes: [] }';
+    const servers = await startServers(isolated, isolated, isolated);
+    await advertiseOrderers(servers);
+    const findings = await checkRoutesOf(...servers);
+    expect(findings.map(({ state }) => state)).toEqual(['problem', 'problem', 'problem']);
+    expect(findings.find(({ subject }) => subject === servers[0]!.url)).toMatchObject({
+      message: expect.stringContaining('cannot reach orderer2, orderer3'),
+      remedy: expect.stringContaining('Do not recover'),
+    });
+  });
+
+  test('passes if its servers have routes but advertise no addresses', async () => {
+    const quiet = (routes: string) => `cluster { ${routes}, no_advertise: true }`;
+    const servers = await startServers(quiet, quiet);
+    await expect.poll(() => servers.every(isRouted), { timeout: 30_000 }).toBe(true);
+    await advertiseOrderers(servers);
+    expect(await checkRoutesOf(...servers)).toEqual([]);
+  });
+
+  test('is a problem while a server that the deployment no longer lists has joined', async () => {
+    const on = (host: string) => (routes: string) =>
+      `client_advertise: "${host}:PORT"\ncluster { ${routes} }`;
+    const [listed, former] = await startServers(on('127.0.0.1'), on('localhost'));
+    const machines = [{ name: 'orderer1', host: '127.0.0.1', runsNats: true }];
+    writeFileSync(clusterDir.machinesFile, JSON.stringify({ machines }));
+    writeFileSync(clusterDir.sharedEnvironment, 'NATS_ROUTES=[nats://127.0.0.1:6222]\n');
+    await expect.poll(() => isRouted(listed!) && isRouted(former!), { timeout: 30_000 }).toBe(true);
+    expect(await checkRoutesOf(listed!)).toMatchObject([
+      { state: 'problem', subject: `localhost:${former!.port}` },
+    ]);
+    await former!.stop();
+    expect(await checkRoutesOf(listed!)).toEqual([]);
   });
 });
 

@@ -1,4 +1,4 @@
-import type { ChannelStatus } from '@cairn/client/administration';
+import type { ChannelStatus, MemberState, Problem } from '@cairn/client/administration';
 import { describeProblem, withProblems } from '@cairn/client/internal';
 import { clusterDirectoryAt } from '@cairn/cluster';
 import { formatBytes } from '@cairn/toolkit';
@@ -222,6 +222,46 @@ describe('a channel', () => {
     expect(found[1]?.message).toBe('NO_QUORUM. The channel is unavailable.');
     expect(found.map(({ state }) => state)).toEqual(['problem', 'problem', 'warning', 'warning']);
     expect(found.every(({ remedy }) => remedy !== null)).toBe(true);
+  });
+
+  describe('without a leader', () => {
+    const remedyFor = (states: readonly MemberState[], ...problems: Problem[]) => {
+      const members = states.map((state, at) => ({
+        name: `orderer${at + 1}`,
+        id: at + 1,
+        role: 'voter' as const,
+        state,
+        term: null,
+        height: null,
+        lag: null,
+      }));
+      const counts = { voters: states.length, quorum: Math.floor(states.length / 2) + 1 };
+      const leaderless = { ...status, ...counts, leader: null, members };
+      return checkChannel(withProblems(leaderless, problems))[0]!.remedy;
+    };
+    const noQuorum = describeProblem('NO_QUORUM', 'No quorum.');
+
+    test('needs a recovery only if enough of the silent voters have lost their data', () => {
+      expect(remedyFor(['follower', 'down', 'lost'], noQuorum)).toMatch(
+        /^Start the members.* only if all of orderer2, orderer3 have permanently lost .* cut off/,
+      );
+      expect(remedyFor(['follower', 'down', 'down', 'down', 'down'], noQuorum)).toContain(
+        'only if at least 3 of orderer2, orderer3, orderer4, orderer5 have',
+      );
+      expect(remedyFor(['follower', 'down'], noQuorum)).toContain('only if orderer2 has');
+    });
+
+    test.each<[string, MemberState, Problem[]]>([
+      ['has withdrawn', 'withdrawn', [noQuorum]],
+      ['has a full disk', 'stopped', [noQuorum, describeProblem('DISK_FULL', '', ['orderer2'])]],
+      ['lacks a route', 'down', [noQuorum, describeProblem('ROUTE_DOWN', '', ['orderer2'])]],
+      ['leads elsewhere', 'down', [describeProblem('LEADER_UNREACHABLE', '', ['orderer2'])]],
+      ['is in an election', 'candidate', [describeProblem('NO_LEADER', '')]],
+    ])('must not be recovered if the second of three voters %s', (_, state, problems) => {
+      const remedy = remedyFor(['follower', state, 'down'], ...problems);
+      expect(remedy).toContain('Do not run "cairn recover": ');
+      expect(remedy).not.toContain('Recovery applies');
+    });
   });
 
   test('with a member that has the wrong key needs a replacement, and no waiting', () => {

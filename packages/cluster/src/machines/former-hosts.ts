@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { discoverOrderers } from '@cairn/client/administration';
 import { exitCodes } from '@cairn/platform';
 import { CommandError, nullOnCairnError, rejected } from '@cairn/toolkit';
-import { findMachine } from '../directory/machines-file.ts';
+import { findMachine, readMachines } from '../directory/machines-file.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { sharedVariables } from './environment.ts';
 import type { MachinePlan } from './plan.ts';
@@ -15,9 +15,9 @@ import type { DeployContext } from './quorum.ts';
 const NATS_PORT = 4222;
 const PROBE_TIMEOUT_MS = 2_000;
 
-function runsNats(host: string): Promise<boolean> {
+function runsNats(host: string, port = NATS_PORT): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect({ host, port: NATS_PORT });
+    const socket = connect({ host, port });
     const finish = (isOpen: boolean): void => {
       clearTimeout(timer);
       socket.destroy();
@@ -28,7 +28,7 @@ function runsNats(host: string): Promise<boolean> {
   });
 }
 
-const SHUTDOWN_ADVICE =
+export const SHUTDOWN_ADVICE =
   'Shut that machine down for good, or run "systemctl disable --now nats-server" there';
 
 /** Throws if a service that these machines are about to start runs elsewhere. */
@@ -62,24 +62,49 @@ export async function requireFormerHostsDown(
   }
 }
 
-/** Returns an error if a NATS server that is not in the routes has joined, as a lost machine may. */
+interface ServerAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** A server, and the client addresses that it advertises for itself and its routes. */
+interface AdvertisingServer {
+  readonly host: string;
+  readonly advertised: readonly ServerAddress[];
+}
+
+/** Returns the NATS servers that have joined without being in the routes, as a lost machine may. */
+export async function findUnlistedAddresses(
+  servers: readonly AdvertisingServer[],
+  clusterDir: ClusterDirectory,
+): Promise<ServerAddress[]> {
+  const { NATS_ROUTES: routes } = sharedVariables(clusterDir);
+  const isListed = (host: string) => routes === undefined || routes.includes(`//${host}:`);
+  const machines = (readMachines(clusterDir) ?? []).map(({ host }) => host);
+  const candidates = servers
+    // With a custom configuration, the servers may advertise other addresses than their routes.
+    .filter(({ host, advertised }) => advertised.some((each) => each.host === host))
+    .filter(({ host }) => machines.includes(host))
+    .flatMap(({ advertised }) => advertised)
+    .filter(({ host }) => !isListed(host) && !machines.includes(host));
+  const unlisted = [...new Map(candidates.map((each) => [each.host, each])).values()];
+  // A server that was lost stays advertised until its route times out.
+  const isUp = await Promise.all(unlisted.map(({ host, port }) => runsNats(host, port)));
+  return unlisted.filter((_, at) => isUp[at]);
+}
+
+/** Returns an error if an unlisted NATS server has joined the deployed servers. */
 export async function findUnlistedServers(
   plans: readonly MachinePlan[],
   clusterDir: ClusterDirectory,
 ): Promise<CommandError | null> {
-  const { NATS_ROUTES: routes } = sharedVariables(clusterDir);
-  const isListed = (host: string) => routes === undefined || routes.includes(`//${host}:`);
-  const advertised = plans
-    // With a custom configuration, the servers may advertise other addresses than their routes.
-    .filter(({ target, facts }) => facts.advertisedHosts.includes(target.host))
-    .flatMap(({ facts }) => facts.advertisedHosts);
-  const isMachine = (host: string) => plans.some(({ target }) => target.host === host);
-  const unlisted = [...new Set(advertised)].filter((host) => !isListed(host) && !isMachine(host));
-  // A server that was lost stays advertised until its route times out.
-  const isUp = await Promise.all(unlisted.map(runsNats));
-  const steps = unlisted
-    .filter((_, at) => isUp[at])
-    .map((host) => `${host} runs a NATS server that has joined the cluster. ${SHUTDOWN_ADVICE}.`);
+  const servers = plans.map(({ target, facts }) => ({
+    host: target.host,
+    advertised: facts.advertisedHosts.map((host) => ({ host, port: NATS_PORT })),
+  }));
+  const steps = (await findUnlistedAddresses(servers, clusterDir)).map(
+    ({ host }) => `${host} runs a NATS server that has joined the cluster. ${SHUTDOWN_ADVICE}.`,
+  );
   if (steps.length === 0) return null;
   const message =
     'The deployment is incomplete, because a NATS server that it does not manage may admit users that you have removed.';
