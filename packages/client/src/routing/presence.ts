@@ -12,7 +12,7 @@ import { type Rejection, type RequestOutcome, rejection, type Subjects } from '@
 import type { ChannelPin } from '../pin.ts';
 import { type DiscoveryPorts, joinDiscovery, probe, STALE_READ_HEADERS } from './discovery.ts';
 import { knownIdOf } from './known-id.ts';
-import { checkRemoval, type RemovalPorts } from './removal.ts';
+import { checkRemoval, findFormerMember, noteUnservedCopy, type RemovalPorts } from './removal.ts';
 
 /** Only "no responders" is evidence, and NATS reports that within one round trip. */
 const PROBE_TIMEOUT_MS = 1_000;
@@ -31,7 +31,7 @@ export function createPresenceCheck(ports: RemovalPorts, subjects: Subjects, pin
   };
   const probed = ({ kind }: RequestOutcome): void => {
     const isGone = kind === 'noResponders';
-    const removal = isGone ? checkRemoval(ports, subjects, pin) : null;
+    const removal = isGone ? explainByRemoval(ports, subjects, pin) : null;
     if (removal !== null) settleAll(removal);
     else if (!isGone || pin.served) settleAll(noLeader(pin.channel, isGone));
     else explainAbsence(ports, pin, subjects.info(pin.channel), settleAll);
@@ -64,8 +64,9 @@ export function explainAbsence(
   const { channel } = pin;
   if (knownIdOf(pin) !== null) return ports.clock.after(0, () => done(noReply(channel)));
   let step = joinDiscovery(ports, [], ({ services, isComplete }) => {
-    const isUnlisted =
-      isComplete && services.length > 0 && services.every((each) => each.channel !== channel);
+    const isListed = services.some((each) => each.channel === channel);
+    if (isListed) noteUnservedCopy(pin);
+    const isUnlisted = isComplete && services.length > 0 && !isListed;
     if (!isUnlisted) return done(noReply(channel));
     // An orderer may have started meanwhile, or its reply to the discovery may be late, so the
     // subject is probed once more.
@@ -81,7 +82,14 @@ export function explainAbsence(
  * responders.
  */
 export const notServed = (ports: RemovalPorts, subjects: Subjects, pin: ChannelPin): Rejection =>
-  checkRemoval(ports, subjects, pin) ?? (pin.served ? noReply : noSuchChannel)(pin.channel);
+  explainByRemoval(ports, subjects, pin) ?? (pin.served ? noReply : noSuchChannel)(pin.channel);
+
+/** Call this only if a subject that all members serve has no responders. */
+export const explainByRemoval = (
+  ports: RemovalPorts,
+  subjects: Subjects,
+  pin: ChannelPin,
+): Rejection | null => checkRemoval(ports, subjects, pin) ?? findFormerMember(ports, pin);
 
 export function noReply(channel: string): Rejection {
   const message = `No orderer of channel ${channel} answers; if this persists, see \`cairn status\`.`;

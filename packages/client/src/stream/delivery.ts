@@ -33,8 +33,8 @@ import { type ChannelPin, pinHeaders } from '../pin.ts';
 import { BATCH_BLOCKS_MAX, splitBatch } from '../read/block-batch.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import { probe, STALE_READ_HEADERS } from '../routing/discovery.ts';
+import { explainByRemoval } from '../routing/presence.ts';
 import type { ReadRoute } from '../routing/read-route.ts';
-import { checkRemoval } from '../routing/removal.ts';
 import type { ProbedStream, SenderProbes } from '../routing/sender-probes.ts';
 
 /** The stream restarts after this much silence. A healthy sender sends a heartbeat within 3 s. */
@@ -364,7 +364,7 @@ function rejectionOf(message: BusMessage, next: number, source: StreamSource): R
   if (isRejection(value)) return value;
   const sentence = message.header(headerNames.error);
   if (sentence === undefined && status === '503') {
-    const removal = checkRemoval(source.ports, source.subjects, source.pin);
+    const removal = explainByRemoval(source.ports, source.subjects, source.pin);
     return removal ?? noReply('No orderer is currently serving the channel.');
   }
   if (status === CHANNEL_REMOVED_STATUS) return rejection('CHANNEL_REMOVED', { message: sentence });

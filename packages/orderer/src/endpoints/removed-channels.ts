@@ -1,11 +1,12 @@
 /**
- * Reports that a deleted channel was removed, so that its clients stop retrying.
+ * Reports that a deleted channel was removed, so that its clients stop retrying, or that this orderer
+ * was removed from a channel, so that they know why nobody serves it.
  *
  * The channel's own subjects stay unsubscribed. A subscription would take requests from a new channel
  * with that name, or hide its "no responders". Clients instead send the channel id to the `watch`
  * subject, which reaches every orderer and is open to every reader of the channel.
  *
- * Invariant: only an orderer that committed the removal of that id replies.
+ * Invariant: only an orderer that committed the removal of that id replies with `CHANNEL_REMOVED`.
  */
 import { fromHex, utf8 } from '@cairn/ledger';
 import {
@@ -29,12 +30,28 @@ export function findRemoval(
   return rejection('CHANNEL_REMOVED', { channel, channelId, message });
 }
 
+/**
+ * Replies only on request, because a client takes the first reply, and this one could hide
+ * `CHANNEL_REMOVED`. The error is retryable: the members may only be down.
+ */
+function findOwnRemoval(
+  orderer: Pick<OrdererRecord, 'ordererName' | 'channel'>,
+  request: Pick<BusMessage, 'subject' | 'header'>,
+): Rejection | null {
+  if (request.header(headerNames.formerMembers) !== 'true') return null;
+  const channel = orderer.channel(request.subject.split('.')[1]!);
+  if (channel === undefined || !channel.membership.wasRemoved || channel.fence.isFenced)
+    return null;
+  const message = `${orderer.ordererName} was removed from channel ${channel.name}, and none of the remaining members can be reached from here. See \`cairn status\`.`;
+  return rejection('NO_ANSWER', { ...channel.identity, message });
+}
+
 export function serveRemovals(
-  orderer: Pick<OrdererRecord, 'ports' | 'subjects' | 'store'>,
+  orderer: Pick<OrdererRecord, 'ports' | 'subjects' | 'store' | 'ordererName' | 'channel'>,
 ): Subscription {
   const { bus } = orderer.ports;
   return bus.subscribe(orderer.subjects.watch('*'), (request) => {
-    const removal = findRemoval(orderer, request);
+    const removal = findRemoval(orderer, request) ?? findOwnRemoval(orderer, request);
     if (removal === null || request.reply === null) return;
     const headers = {
       [headerNames.errorCode]: String(removal.status),

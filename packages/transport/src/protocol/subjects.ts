@@ -80,6 +80,8 @@ export const headerNames = {
   detour: 'Cairn-Detour',
   /** Marks a checkpoint from an orderer without a leader. Other members may have a newer one. */
   leaderless: 'Cairn-Leaderless',
+  /** On the `watch` subject, `true` asks for a reply from orderers that were removed. */
+  formerMembers: 'Cairn-Former-Members',
   traceparent: 'traceparent',
   tracestate: 'tracestate',
 } as const;
