@@ -62,8 +62,8 @@ export class PeerTable {
   constructor(
     orderer: Pick<
       OrdererRecord,
-      'ordererName' | 'crypto' | 'signer' | 'ports' | 'store' | 'channels' | 'catchUp'
-    >,
+      'ordererName' | 'crypto' | 'signer' | 'ports' | 'store' | 'channels'
+    > & { readonly catchUp: Pick<OrdererRecord['catchUp'], 'behind'> },
   ) {
     this.#orderer = orderer;
   }

@@ -115,6 +115,7 @@ function astray() {
     ports: { random: cluster.world.random } as Partial<Ports> as Ports,
     store: cluster.node('orderer1').orderer!.store,
     channels: () => [channel],
+    catchUp: { behind: () => 0 },
   });
   vi.spyOn(table.of(channel, 'orderer2')!.arrivals, 'classify').mockReturnValue('accepted');
   const heard: string[] = [];

@@ -30,7 +30,11 @@ function sending() {
   const ports = { memberBus, random, clock } as Partial<Ports> as Ports;
   const { store } = cluster.node('orderer1').orderer!;
   const known = { ordererName: 'sender', crypto: nodeCrypto, signer, ports, store };
-  const table = new PeerTable({ ...known, channels: () => [channel] });
+  const table = new PeerTable({
+    ...known,
+    channels: () => [channel],
+    catchUp: { behind: () => 0 },
+  });
   const orderer = {
     subjects,
     ordererName: 'sender',

@@ -16,6 +16,7 @@ function createTable(cluster = startCluster({ seed: 57 })) {
     ports: { random: cluster.world.random } as Partial<Ports> as Ports,
     store: cluster.node(SURVIVOR).orderer!.store,
     channels: () => [channel],
+    catchUp: { behind: () => 0 },
   });
   return { table, channel };
 }
