@@ -101,6 +101,31 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     await page.locator('.health.bad', { hasText: '1 unavailable, 1 healthy' }).waitFor();
   }, 60_000);
 
+  test('marks forked copies, and shows the next step for each of them', async () => {
+    const { page, show } = await open('/channels/mychannel/cluster');
+    const forked = ['orderer1', 'orderer2'];
+    const problems = forked.map((name) => ({
+      code: 'CHANNEL_FORKED',
+      severity: 'error',
+      members: [name],
+      message: `${name} has abandoned blocks.`,
+      nextStep: `Add ${name} again.`,
+    }));
+    await page.route('**/mychannel/status?*', async (route) => {
+      const status = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...status, problems } });
+    });
+    await show();
+    await page.locator('.problems', { hasText: problems[0]!.message }).waitFor();
+    expect(await page.locator('.problems .quiet').allTextContents()).toEqual(
+      problems.map(({ nextStep }) => nextStep),
+    );
+    const rows = page.locator('.members tr', { hasText: 'forked' });
+    await expect.poll(() => rows.locator('th').allTextContents()).toEqual(forked);
+    await expect.poll(() => page.locator('.orderer .role', { hasText: 'forked' }).count()).toBe(2);
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+  }, 60_000);
+
   test('recovers soon after its connections are silently dropped', async () => {
     const { page } = await open('/');
     const proxy = await startTcpProxy(url);

@@ -5,6 +5,7 @@
 import type { LiveState } from '@cairn/transport';
 import { describe, expect, test } from 'vitest';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
+import { A, recovered, SURVIVOR } from '../support/recovery.ts';
 
 const CHANNEL = 'mychannel';
 
@@ -12,6 +13,10 @@ function watched(seed: number) {
   const cluster = new MemoryCluster({ seed, orderers: 3, channels: [CHANNEL] });
   cluster.start();
   const leader = cluster.awaitLeader();
+  return { cluster, leader, ...collectStates(cluster) };
+}
+
+function collectStates(cluster: MemoryCluster) {
   const states: (LiveState & { orderer: string })[] = [];
   cluster.clientBus.subscribe(subjects.state(CHANNEL, '*'), ({ subject, payload }) => {
     const orderer = subject.split('.').at(-1)!;
@@ -19,7 +24,7 @@ function watched(seed: number) {
   });
   const watch = (channel = CHANNEL) =>
     cluster.clientBus.publish(subjects.watch(channel), new Uint8Array(0));
-  return { cluster, leader, states, watch };
+  return { states, watch };
 }
 
 describe("a channel's state", () => {
@@ -64,5 +69,17 @@ describe("a channel's state", () => {
     seen({ what: 'asked', orderer: next, isPreVote: false });
     seen({ what: 'granted', to: next, isPreVote: false });
     seen({ what: 'role', orderer: next, role: 'leader' });
+  });
+
+  test('shows a forked copy as stopped, and not in its last Raft role', () => {
+    const cluster = recovered(703, 4);
+    cluster.start(A);
+    cluster.world.runFor(200);
+    const { states, watch } = collectStates(cluster);
+    watch();
+    cluster.world.runFor(1_000);
+    const latestOf = (name: string) => states.findLast(({ orderer }) => orderer === name);
+    expect(latestOf(A)).toMatchObject({ role: 'stopped', leader: null, height: 6 });
+    expect(latestOf(SURVIVOR)).toMatchObject({ role: 'leader', leader: SURVIVOR });
   });
 });
