@@ -1,7 +1,7 @@
 /** Tests a ledger that is larger than the page cache, on disks whose reads are slow. */
 import { toHex, utf8 } from '@cairn/ledger';
 import { contentTypes, type HeaderRecord, rejectionIn, subjectsOf } from '@cairn/transport';
-import { afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { subjects } from '../world/cluster.ts';
 import { CHANNEL, Harness } from './harness.ts';
 
@@ -142,6 +142,40 @@ test('a prefetched read has the same reply as a direct one', () => {
   disk.behaviour.readMs = READ_MS;
   expect(fetchAll()).toEqual(direct);
   expect(disk.pageCache!.prefetches).toBeGreaterThan(prefetches + 50);
+});
+
+test('a search for the versions of a key does not block on a cold id index', () => {
+  const { harness, disk, fetch } = channel;
+  const cache = disk.pageCache!;
+  const read = (query: ReturnType<Query>): string => {
+    const replies: string[] = [];
+    fetch(query, (reply) => replies.push(reply));
+    harness.until('there is a reply', () => replies.length > 0);
+    return replies[0]!;
+  };
+  // One very slow read spends the time for which reads may block.
+  disk.behaviour.readMs = 50;
+  read(queries['a block'](scattered(1)));
+  disk.behaviour.readMs = READ_MS;
+  // This ledger's index is so small that it otherwise stays in the cache.
+  cache.clearAll();
+  // The scrub also reads directly, so only the search itself is measured.
+  const { keys } = harness.channel(LEADER);
+  const locate = keys.locate.bind(keys);
+  let blockedMs = 0;
+  const spy = vi.spyOn(keys, 'locate').mockImplementation((...parameters) => {
+    const beforeMs = cache.blockedMs;
+    try {
+      return locate(...parameters);
+    } finally {
+      blockedMs += cache.blockedMs - beforeMs;
+    }
+  });
+  onTestFinished(() => spy.mockRestore());
+  const page = JSON.parse(`${Buffer.from(read(queries['a key'](7)), 'hex')}`);
+  expect(page.entries).toMatchObject([{ version: VERSIONS }]);
+  expect(blockedMs).toBe(0);
+  expect(spy.mock.calls.length, 'the search waited for a prefetch').toBeGreaterThan(1);
 });
 
 test('consistency proofs from old checkpoints are prefetched', () => {

@@ -57,6 +57,12 @@ export class SimulatedPageCache implements PageCache {
     this.#pages.clear();
   }
 
+  /** Also evicts the pages that were written last, as a reboot does. */
+  clearAll(): void {
+    this.clear();
+    this.#written.clear();
+  }
+
   prefetch(key: string, recordsMax: number, done: (range: CachedRange) => void): void {
     const { nowMs } = this.#world;
     const first = pageOf(key);

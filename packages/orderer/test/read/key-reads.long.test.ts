@@ -20,6 +20,7 @@ import {
 import { nodeCrypto } from '@cairn/platform';
 import type { KeyReply, KeyReplyEntry } from '@cairn/transport';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { SearchProgress } from '../../src/blocks/key-versions.ts';
 import { OPEN_KEY_PAGES_MAX } from '../../src/read/key-reads.ts';
 import { type ClusterOptions, MemoryCluster, subjects } from '../support/memory-cluster.ts';
 import { settle, simulatedClient } from '../support/simulated-client.ts';
@@ -164,6 +165,19 @@ describe('a key with 230 versions', () => {
     expect(query('limit=1000')).toMatchObject({ entries: { length: 100 }, truncated: true });
     expect(query('after=228')).toMatchObject({ entries: { length: 2 }, truncated: false, height });
     expect(query('before=3')).toMatchObject({ truncated: false, height: null });
+  });
+
+  test('a late search ends with the versions that it has found, but is never empty', () => {
+    const { keys } = cluster.channelOf('orderer1');
+    const query = { key: 'account', after: 0, before: 11, limit: 100, reverse: false };
+    const locateLate = (found: SearchProgress['found']) => {
+      const { positions, isTruncated } = keys.locate(query, { found, isLate: true });
+      return { versions: versionsOf(positions), isTruncated };
+    };
+    expect(locateLate(new Map())).toEqual({ versions: [1], isTruncated: true });
+    const found: SearchProgress['found'] = new Map();
+    keys.locate({ ...query, limit: 4 }, { found, isLate: false });
+    expect(locateLate(found)).toEqual({ versions: upTo(4), isTruncated: true });
   });
 
   test.each([
