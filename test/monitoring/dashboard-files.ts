@@ -133,7 +133,7 @@ export const rules: readonly Rule[] = ruleFiles
 export const withoutComments = (expression: string): string => expression.replace(/^ *#.*\n/gm, '');
 
 const wordsOfPromQl =
-  /^(NaN|sum|count|max|min|avg|group|quantile|topk|bottomk|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
+  /^(NaN|sum|count|max|min|avg|stddev|group|quantile|topk|bottomk|by|without|on|and|or|unless|le|bool|ignoring|group_left|group_right)$/;
 
 /**
  * Returns the metrics in an expression: the unquoted words that are not keywords, functions or labels.

@@ -184,6 +184,36 @@ spec:
             summary: "{{ $labels.channel }} has {{ $value }} leaders"
             description: "{{ $value }} orderers report that they are the leader of {{ $labels.channel }}. This is normal only briefly, until a disconnected leader steps down."
             runbook_url: docs/operations/alerts.md#cairnseveralleaders
+        - record: cairn:rival_leader
+          expr: |
+            (
+              (cairn:member > 0 and ignoring (ledger) cairn_raft_is_leader == 1)
+                and on (job, namespace, cluster, channel, ledger)
+              stddev by (job, namespace, cluster, channel, ledger) (
+                (
+                  floor(cairn_raft_term / 1000000)
+                    and cairn_raft_is_leader offset 35s == 1
+                    and min_over_time(cairn_raft_is_leader[35s]) == 1
+                )
+                  * ignoring (ledger) group_left (ledger) (cairn:member > 0)
+              ) > 0
+            )
+              or
+            0 * (cairn:rival_leader > 0)
+        - alert: CairnTwoHistories
+          expr: |
+            group by (job, namespace, cluster, channel, ledger) (
+              cairn:rival_leader > 0
+                or
+              (cairn:member > 0 and ignoring (ledger, code, member, severity) cairn:problem{code="RECOVERY_IGNORED"} > 0)
+            )
+          for: 15s
+          labels:
+            severity: critical
+          annotations:
+            summary: "{{ $labels.channel }} has two histories"
+            description: Some members of {{ $labels.channel }} ignore a recovery, or have not learned of it. Receipts from one history will be void. Stop the applications, and run "cairn status -c {{ $labels.channel }}", which shows both histories and how to end one.
+            runbook_url: docs/operations/alerts.md#cairntwohistories
         - record: cairn:channel_members_missing
           expr: |
             max by (job, namespace, cluster, channel, ledger) (

@@ -28,7 +28,7 @@ export {
   isFork,
 } from './administer/status/problems.ts';
 export { areRivalLeaders, opponentsOf } from './administer/status/two-histories.ts';
-export { discoverCluster, requireDiscovery } from './administer/survey.ts';
+export { discoverCluster, queryCopy, requireDiscovery } from './administer/survey.ts';
 export { rejectConditions } from './compat/released-options.ts';
 export { connectTarget, mayAdminister, permittedUser } from './connect/connect-target.ts';
 export { foreignOwnerOf, localClusterDirectory, START_ADVICE } from './connect/local-cluster.ts';

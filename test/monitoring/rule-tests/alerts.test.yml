@@ -166,6 +166,8 @@ tests:
       - eval_time: 50m
         alertname: CairnChannelForked
       - eval_time: 50m
+        alertname: CairnTwoHistories
+      - eval_time: 50m
         alertname: CairnContradiction
       - eval_time: 50m
         alertname: CairnNotCertified
@@ -339,6 +341,36 @@ tests:
               summary: "mychannel has 2 leaders"
               runbook_url: docs/operations/alerts.md#cairnseveralleaders
               description: "2 orderers report that they are the leader of mychannel. This is normal only briefly, until a disconnected leader steps down."
+  - name: "a recovered orderer leads beside the old majority"
+    interval: 15s
+    input_series:
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "3x240"
+      - series: 'cairn_raft_cluster_size{job="cairn",channel="mychannel",instance="orderer3"}'
+        values: "1x240"
+      - series: 'cairn_raft_term{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "7x240"
+      - series: 'cairn_raft_term{job="cairn",channel="mychannel",instance="orderer3"}'
+        values: "1000002x240"
+      - series: 'cairn_raft_is_leader{job="cairn",channel="mychannel",instance="orderer1"}'
+        values: "1x5 0x14 1x40"
+      - series: 'cairn_raft_is_leader{job="cairn",channel="mychannel",instance="orderer3"}'
+        values: "0x3 1x240"
+    alert_rule_test:
+      # The old majority has stopped within two scrapes of the recovery.
+      - eval_time: 1m45s
+        alertname: CairnTwoHistories
+      - eval_time: 7m
+        alertname: CairnTwoHistories
+        exp_alerts:
+          - exp_labels:
+              job: cairn
+              channel: mychannel
+              severity: critical
+            exp_annotations:
+              summary: "mychannel has two histories"
+              runbook_url: docs/operations/alerts.md#cairntwohistories
+              description: 'Some members of mychannel ignore a recovery, or have not learned of it. Receipts from one history will be void. Stop the applications, and run "cairn status -c mychannel", which shows both histories and how to end one.'
   - name: "a leadership transfer between scrapes that are a minute apart"
     interval: 15s
     input_series:

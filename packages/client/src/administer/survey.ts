@@ -256,6 +256,16 @@ function findDuplicateNames(found: readonly DiscoveredService[]): readonly strin
   return [...new Set(processes.filter((name, at) => processes.indexOf(name) !== at))].sort();
 }
 
+/** Sends one request, so that an absent orderer costs no time. Returns null without a copy's reply. */
+export async function queryCopy(
+  ports: SurveyPorts,
+  channel: string,
+  orderer: string,
+): Promise<InfoAnswer | null> {
+  const result = await requestInfo(ports, channel, ports.subjects.infoFrom(channel, orderer));
+  return result === null || typeof result === 'string' ? null : { orderer, ...result };
+}
+
 async function queryAnyOrderer(
   ports: SurveyPorts,
   channel: string,

@@ -13,6 +13,7 @@ import {
   areRivalLeaders,
   disputeProblems,
   opponentsOf,
+  queryCopy,
   representativesAmong,
 } from '@cairn/client/internal';
 import {
@@ -26,7 +27,7 @@ import {
   walkConfigs,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
-import { until } from '@cairn/toolkit';
+import { nullOnCairnError, until } from '@cairn/toolkit';
 import { CairnError, cairnError, type InfoReply, isFenced, rankOf } from '@cairn/transport';
 import type { Connection } from '../connection.ts';
 import { organizationOf } from '../directory/own-organization.ts';
@@ -249,11 +250,12 @@ async function hasRival(
   const { info } = leader;
   if (opponentsOf(info).length > 0) return true;
   const waitMs = Math.max(RIVAL_WAIT_MS_MIN, Math.ceil(2 * replyMs));
-  const timeoutMs = Math.min(connection.timeoutMs, waitMs);
+  const { bus, clock, subjects, timeoutMs } = connection;
+  const ports = { bus, clock, subjects, timeoutMs: Math.min(timeoutMs, waitMs) };
   const queries = info.members
     .filter(({ active }) => !active)
     .map(async ({ name }) => {
-      const copy = await viewCopy(name, info, { ...connection, timeoutMs });
+      const copy = await queryCopy(ports, info.channel, name).catch(nullOnCairnError());
       return copy !== null && areRivalLeaders(leader, copy);
     });
   return (await Promise.all(queries)).includes(true);

@@ -77,7 +77,7 @@ export const metricTable = {
   ),
   cairn_raft_term: perChannel('Current Raft term.', ({ status }) => status.term),
   cairn_raft_cluster_size: perChannel(
-    'Number of voters in the applied configuration, or 0 if this orderer or the channel was removed.',
+    'Number of voters in the applied configuration, or 0 if this orderer or the channel was removed, or this copy has an unapproved recovery.',
     clusterSize,
   ),
   cairn_raft_active_nodes: perChannel(
@@ -437,10 +437,12 @@ export function metricType(name: MetricName): 'counter' | 'gauge' | 'histogram' 
 
 /**
  * Returns the number of voters, or 0 if this orderer or the whole channel was removed. A removed
- * member does not learn of later changes, and a removed channel needs no leader.
+ * member does not learn of later changes, and a removed channel needs no leader. An unapproved history
+ * also reports 0, which keeps its height and its rates out of the channel's panels.
  */
 function clusterSize({ channel, status }: ChannelSnapshot): number {
-  return channel.membership.isCurrent ? status.conf.voters.length : 0;
+  const isApproved = channel.fence.isFenced || channel.fence.unapproved.ignoredBy.length === 0;
+  return channel.membership.isCurrent && isApproved ? status.conf.voters.length : 0;
 }
 
 /**
