@@ -37,3 +37,15 @@ test('a follower counts if its problem is not a fork, or if another member is fo
   ]);
   expect({ height, term }).toEqual({ height: 9, term: 7 });
 });
+
+test('while two histories run, the height, term and leader are not those of the unapproved one', () => {
+  const watch = watchWith('leader', []);
+  const members = ['orderer2', 'orderer1'].map((name) => ({ name, role: 'voter' }));
+  Object.assign(watch.info, { height: 9, term: 7, leader: 'orderer2', members });
+  watch.orderers.delete('orderer1');
+  const problems: readonly object[] = [{ code: 'TWO_HISTORIES', members: ['orderer2'] }];
+  const status = { height: 3, term: 2, problems } as ChannelStatus;
+  vi.spyOn(watch.status, 'current', 'get').mockReturnValue(status);
+  const { height, term, leader } = watch;
+  expect({ height, term, leader }).toEqual({ height: 3, term: 2, leader: null });
+});
