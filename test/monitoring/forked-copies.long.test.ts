@@ -84,6 +84,70 @@ const releases = [
   ['release 0.13', forkedOnOldRelease],
 ] as const;
 
+describe.skipIf(!hasPromtool)('two histories', () => {
+  const alert = firing('alertname="CairnTwoHistories"');
+  const original = (...problems: string[]): Member => ({
+    ...common,
+    ...verdict(DEGRADED, ...problems),
+    'cairn_channel_leader_info leader="orderer1"': 1,
+    cairn_channel_forked: 0,
+    cairn_raft_term: 7,
+    cairn_raft_is_leader: 1,
+    cairn_raft_leader_id: 1,
+    cairn_raft_cluster_size: 3,
+    cairn_ledger_height: 3,
+  });
+  const following = (member: Member): Member => ({ ...member, cairn_raft_is_leader: 0 });
+  const ignoring = original('RECOVERY_IGNORED:orderer3');
+  const unapproved: Member = {
+    ...common,
+    ...verdict(UNKNOWN, 'RECOVERY_IGNORED:orderer3'),
+    cairn_channel_forked: 0,
+    cairn_raft_term: 1_000_002,
+    cairn_raft_is_leader: 1,
+    cairn_raft_leader_id: 3,
+    cairn_raft_cluster_size: 0,
+    cairn_ledger_height: 9,
+  };
+  const split: Parameters<typeof checkMembers>[1] = [
+    [queryOf('Health', 'health'), UNAVAILABLE],
+    [alert, ['channel', 'mychannel']],
+  ];
+
+  test('are an outage even if no member knows of both', () => {
+    const unaware = original('MEMBER_DOWN:orderer3');
+    return checkMembers([unaware, following(unaware), leader], split);
+  });
+
+  test('do not show the height of an unapproved recovery', () =>
+    checkMembers(
+      [ignoring, following(ignoring), unapproved],
+      [...split, [queryOf('Height', '{{channel}}'), 3]],
+    ));
+
+  test('raise the alert while the ignored orderer is down', () =>
+    checkMembers(
+      [ignoring, following(ignoring)],
+      [
+        [queryOf('Problems', ''), ['code', 'RECOVERY_IGNORED']],
+        [alert, ['channel', 'mychannel']],
+      ],
+    ));
+
+  test.each<[string, Member]>([
+    ['is stale', { ...original('NO_SPARE'), cairn_raft_term: 1_000_001 }],
+    ['lacks the recovery, but has no quorum', following(original('NO_SPARE'))],
+  ])('are not reported if another leader %s', (_, other) =>
+    checkMembers(
+      [other, leader],
+      [
+        [queryOf('Health', 'health'), DEGRADED],
+        [alert, null],
+      ],
+    ),
+  );
+});
+
 describe.skipIf(!hasPromtool)('forked copies', () => {
   test.each(releases)('on %s do not describe a channel that has a leader', (_release, copyOn) =>
     checkMembers(

@@ -298,6 +298,8 @@ describe('two histories', () => {
     start(it, 'orderer2', 'orderer3');
     it.wait(5_000);
     const abandoned = copyOn(it, 'orderer1').height - from;
+    // The new copy on orderer4 starts while orderer1 still offers the recovery.
+    await it.must(`member add orderer4 -c trade --sign-with ${successor(it)}`);
     await follow(it);
     expect([savedOn(it, 'orderer1'), savedOn(it, 'orderer4')]).toEqual([abandoned, abandoned]);
     await expectHealed(it, ['orderer1', 'orderer2', 'orderer3', 'orderer4']);
