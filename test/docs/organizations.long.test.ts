@@ -348,9 +348,14 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
     ]);
     expect([read.exitCode, write.exitCode]).not.toContain(0);
     expect((await as('acme').here('fetch', '--id', 'intruder', '-c', 'trade')).exitCode).toBe(3);
-    expect((await as('initech').here('status')).stdout).toContain(
-      'No orderer of acme is reachable',
-    );
+    expect(write.stderr).toContain('initech-1 was removed from channel trade');
+    for (const command of ['status', 'doctor']) {
+      const { stdout } = await as('initech').here(command);
+      expect(stdout).toContain('No orderer of acme is reachable');
+      expect(stdout).toContain('initech-1 was removed from trade');
+      expect(stdout).toContain('Your orderers were removed from trade');
+      expect(stdout).not.toMatch(/Quorum lost|voters are up|cairn recover/);
+    }
     const rejected = () => readFileSync(join(dirOf('acme'), 'logs', 'nats-server.log'), 'utf8');
     await expect.poll(rejected).toMatch(/TLS route handshake error/);
     const output = await play(scripts.slice(-1));

@@ -97,6 +97,9 @@ describe.skipIf(!hasPromtool)('current members', () => {
     ),
   );
 
+  test('are reported as out of reach if only a removed orderer is scraped', () =>
+    checkCopies([former], [[queryOf('Problems', ''), ['code', 'MEMBER_REMOVED']]]));
+
   test('have no leader even if a former member still names one', () =>
     checkCopies(
       [

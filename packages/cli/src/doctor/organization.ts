@@ -1,9 +1,10 @@
 /** Checks what only an organization has: route certificates, partners, and shared channels. */
 import { existsSync } from 'node:fs';
-import { askOrderer } from '@cairn/client/administration';
+import { askOrderer, surveyChannel } from '@cairn/client/administration';
 import {
   type AsAdministrator,
   administratorName,
+  type ChannelState,
   type ClusterDirectory,
   type Connection,
   describePendingChannel,
@@ -18,7 +19,7 @@ import {
   readOwnAuthority,
 } from '@cairn/cluster';
 import { describeFailure, nullOnCairnError } from '@cairn/toolkit';
-import { certificateFileExpiresMs, certificatesExpireMs } from '@cairn/transport';
+import { certificateFileExpiresMs, certificatesExpireMs, type InfoReply } from '@cairn/transport';
 import { type Finding, finding } from './finding.ts';
 import { checkExpiry } from './nats.ts';
 
@@ -78,6 +79,22 @@ export async function examinePartners(
   return findings ?? [];
 }
 
+/** An orderer that is silent, or has no copy of the channel, is no evidence of a removal. */
+async function wasRemoved(
+  state: ChannelState,
+  own: readonly string[],
+  connection: Connection,
+): Promise<boolean> {
+  if (state.kind === 'confirmed' && state.config.members.some(({ name }) => own.includes(name)))
+    return false;
+  const { answers } = await surveyChannel(connection, state.channel, own);
+  const infos = answers.filter(({ orderer }) => own.includes(orderer)).map(({ info }) => info);
+  const silent = own.filter((name) => answers.every(({ orderer }) => orderer !== name));
+  const hasLeft = ({ formerMember, members }: InfoReply) =>
+    formerMember === true && !members.some(({ name }) => silent.includes(name));
+  return infos.length > 0 && infos.every(hasLeft);
+}
+
 async function queryPartners(connection: Connection): Promise<Finding[]> {
   const organizations = knownOrganizations(connection.clusterDir);
   const partners = organizations.slice(1).map(async ({ name, orderers }) => {
@@ -96,6 +113,11 @@ async function queryPartners(connection: Connection): Promise<Finding[]> {
       return [finding('channel', channel, 'warning', pending, remedy)];
     }
     const state = await readChannelState(channel, connection, { waitMs: 0 });
+    if (await wasRemoved(state, Object.keys(organizations[0]!.orderers), connection)) {
+      const text = `Your orderers were removed from ${channel}. They keep its earlier blocks, but receive no new ones.`;
+      const remedy = `To return, ask its administrators to add them again. To stop serving the blocks, run "cairn channel withdraw -c ${channel}".`;
+      return [finding('channel', channel, 'warning', text, remedy)];
+    }
     if (state.kind !== 'confirmed') {
       const text = `No leader of ${channel} responded, so its administrators were not checked.`;
       const remedy = `If the other members have left permanently, "cairn channel withdraw -c ${channel}" stops serving it and keeps its blocks.`;

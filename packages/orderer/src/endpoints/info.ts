@@ -148,6 +148,7 @@ export function channelInfo(channel: Channel): InfoReply {
     node: channel.membership.idInFrames,
     problem: problemIn(channel),
     ...(incompatibleMembers.length > 0 && { unread: incompatibleMembers }),
+    ...(channel.membership.wasRemoved && { formerMember: true }),
     ...(fence !== null && { fence }),
     ...(ignored.length > 0 && fence === null && { ignores: ignored }),
     ...(ignoredBy.length > 0 && { ignoredBy }),

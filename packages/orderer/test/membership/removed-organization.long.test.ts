@@ -1,8 +1,12 @@
 /** What a removed orderer's own users see, once the remaining members have disconnected it. */
+import { channelStatus, surveyChannel } from '@cairn/client/administration';
+import { encodeKey, parseOrdererName } from '@cairn/ledger';
+import { nodeCrypto } from '@cairn/platform';
 import { expect, test } from 'vitest';
 import { type MemoryCluster, subjects } from '../support/memory-cluster.ts';
 import {
   addAgain,
+  changeMembers,
   demote,
   followerIn,
   NAMES,
@@ -46,6 +50,12 @@ function disconnect(cluster: MemoryCluster, name: string): void {
   cluster.world.runFor(10_000);
 }
 
+async function statusOf(cluster: MemoryCluster) {
+  const clock = cluster.world.clockOf(() => true);
+  const ports = { bus: cluster.clientBus, clock, subjects, timeoutMs: 2_000 };
+  return channelStatus(await settle(cluster, surveyChannel(ports, CHANNEL, [])));
+}
+
 /** Returns the messages with which a new client's submission and read fail. */
 async function failuresOf(cluster: MemoryCluster): Promise<string[]> {
   const client = simulatedClient(cluster, cluster.broker.connect({ name: 'application' }));
@@ -60,8 +70,39 @@ test.each(Object.entries(removals))('%s reports its removal', async (_, removeOn
   const cluster = started(1, [CHANNEL]);
   const name = removeOne(cluster);
   disconnect(cluster, name);
+  expect(await statusOf(cluster)).toMatchObject({
+    verdict: 'unknown',
+    cause: 'MEMBER_REMOVED',
+    problems: [{ members: [name] }],
+  });
   for (const message of await failuresOf(cluster))
     expect(message).toContain(`${name} was removed from channel ${CHANNEL}`);
+});
+
+test('a member that is disconnected before its vote ends reports its removal', async () => {
+  const cluster = started(4, [CHANNEL]);
+  const name = followerIn(cluster);
+  // The member keeps its vote, because its replacement never starts.
+  const key = encodeKey(nodeCrypto.createSigner(cluster.world.random.bytes(32)).publicKey);
+  const replacement = { name: parseOrdererName('orderer5'), key, role: 'voter' } as const;
+  changeMembers(cluster, (members) => [...members.filter((it) => it.name !== name), replacement]);
+  disconnect(cluster, name);
+  const { health } = cluster.node(name).orderer!.healthOf(CHANNEL)!;
+  expect([health.cause, (await statusOf(cluster)).cause]).toEqual([
+    'MEMBER_REMOVED',
+    'MEMBER_REMOVED',
+  ]);
+});
+
+test('an orderer that was never told of its removal does not claim it', async () => {
+  const cluster = started(5, [CHANNEL]);
+  const name = followerIn(cluster);
+  cluster.kill(name);
+  propose(cluster, name, CHANNEL);
+  disconnect(cluster, name);
+  cluster.start(name);
+  cluster.world.runFor(10_000);
+  expect((await statusOf(cluster)).cause).toBe('NO_QUORUM');
 });
 
 test('a learner that was added again under the same leader reports no removal', async () => {

@@ -130,6 +130,15 @@ const rows = {
       'Start or reconnect the orderer on which the channel was recovered: see "cairn status".',
     runbook: 'docs/operations/alerts.md#cairnchannelforked',
   },
+  MEMBER_REMOVED: {
+    severity: 'error',
+    verdict: 'unknown',
+    title: 'Removed from channel',
+    message: 'Only removed orderers respond. The remaining members may still be ordering.',
+    nextStep:
+      "If you run the remaining members, start them. Otherwise, ask the channel's administrators to add you again.",
+    runbook: 'docs/operations/alerts.md#cairnordererdown',
+  },
   LEADER_UNREACHABLE: {
     severity: 'error',
     verdict: 'unknown',

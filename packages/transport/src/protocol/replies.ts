@@ -289,6 +289,8 @@ export interface InfoReply extends ChannelReply {
   readonly problem: InfoProblem | null;
   /** Members whose frames the responding orderer cannot decode. Omitted if there are none. */
   readonly unread?: readonly InfoUnread[];
+  /** True if the responding orderer knows that it was removed from the channel. Otherwise omitted. */
+  readonly formerMember?: boolean;
   /** Present if the responding orderer's copy does not represent the channel. */
   readonly fence?: InfoFence;
   /** The orderers that have an unapproved recovery, which this copy ignores. Omitted if there are none. */
@@ -411,6 +413,9 @@ export const infoReplyShape = object<InfoReply>({
     .nullable()
     .default(null)
     .describe('Why the channel has stopped on this orderer, or which data is damaged.'),
+  formerMember: boolean
+    .optional()
+    .describe('True if the responding orderer knows that it was removed from the channel.'),
   fence: infoFenceShape
     .optional()
     .describe('Present if the copy of the responding orderer lacks a recovery, or has forked.'),

@@ -136,7 +136,10 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
   const disputes = status.problems.filter(isDispute);
   const silence = isFenced ? 'only fenced copies answer for it' : 'no orderer answers for it';
   const absence = disputes.length > 0 ? 'no undisputed copy answers for it' : silence;
-  const summary = voters === 0 ? [paint('red', absence)] : facts;
+  // A former member knows neither the current members nor their states.
+  const isRemoved = status.cause === 'MEMBER_REMOVED';
+  const withoutFacts = paint('red', isRemoved ? 'only removed orderers answer for it' : absence);
+  const summary = voters === 0 || isRemoved ? [withoutFacts] : facts;
   // A progress bar replaces MEMBER_LAGS.
   const hasBar = membersCatchingUp(status).map(({ name }) => name);
   const others = status.problems.filter(
@@ -153,7 +156,9 @@ function channelView(status: ChannelStatus, catchingUp: CatchUpTracker): string 
   const { table, undo } = historiesView(status);
   return [
     [paint('bold', channel), ...summary].join('  '),
-    ...(members.length === 0 ? [] : [columns(members.map((each) => memberRow(each, status)))]),
+    ...(members.length === 0 || isRemoved
+      ? []
+      : [columns(members.map((each) => memberRow(each, status)))]),
     ...catchingUp.view({ ...status, members: members.filter(({ name }) => !stuck.includes(name)) }),
     verdictLine(status),
     ...others.map(({ message, severity }) =>
@@ -257,7 +262,11 @@ async function localNotes(session: StatusSession, status: ClusterStatus): Promis
   const isDown = status.channels.some(
     ({ cause }) => cause === 'NO_QUORUM' || cause === 'NO_ANSWER',
   );
-  const areAllUp = status.orderers.length > 0 && status.orderers.every(({ up }) => up);
+  // Starting the local cluster does not bring back the orderers of other organizations.
+  const local = status.orderers.filter(
+    ({ name }) => session.cluster?.orderers.some((own) => own.name === name) ?? true,
+  );
+  const areAllUp = local.length > 0 && local.every(({ up }) => up);
   const start = isDown && !areAllUp && isLocal(input, terminal) ? [START_ADVICE] : [];
   return [...silent, ...notes.map(warningLine), ...start];
 }

@@ -7,6 +7,7 @@
  */
 import { assessHealth, type ProblemCode, rateProblems } from '@cairn/transport';
 import { isUnrepresented } from './fenced-copies.ts';
+import { formerMemberProblems } from './former-members.ts';
 import { noBetterThan, reportedProblems } from './leader-report.ts';
 import {
   currentAnswers,
@@ -73,6 +74,11 @@ function assess(survey: ChannelAnswers, summary: Summary, voters: readonly Voter
     !(isDispute(problem) || problem.members.some((name) => disputes[0]!.members.includes(name)));
   if (findDispute(answers) !== null && isUnrepresented(answers))
     return { ...rateProblems(disputes, [], null), problems: disputes };
+  const removals = formerMemberProblems(summary, voters, answers);
+  if (removals.length > 0) {
+    const problems = [...removals, ...answers.flatMap(problemsOfOrderer)];
+    return { ...rateProblems(problems, [], null), problems };
+  }
   // With any of these problems, counting the voters that responded would be misleading.
   const overriding =
     answers.length === 0

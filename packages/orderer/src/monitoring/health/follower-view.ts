@@ -44,6 +44,10 @@ export function assessAsFollower(view: MemberView): ChannelHealth {
     return assessUnobserved(null, [problem('NO_VOTE', self), ...own]);
   if (channel.fence.isFenced) return assessAsFenced(view);
   const health = assessWithoutLeader(view);
+  // A removed member may miss the block that ends its vote, so its voters may be outdated.
+  const isAlone = !others.some((peer) => peer.isHeard);
+  if (health.cause === 'NO_QUORUM' && isAlone && channel.membership.wasRemoved)
+    return assessUnobserved(null, [problem('MEMBER_REMOVED', self), ...own]);
   // A member that ignores Raft messages would not notice a leader.
   return health.cause === 'NO_LEADER' && !isReplicating ? assessUnobserved(null, own) : health;
 }
