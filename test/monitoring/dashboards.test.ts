@@ -275,7 +275,7 @@ test('no next step is longer than its raw value, by which Grafana sizes a wrappe
   const panel = dashboards.flatMap(panelsOf).find(({ title }) => title === 'Problems')!;
   const labels = [...panel.targets![0]!.expr.matchAll(/"nextStep", "(.+)", "code", "(.+)"/g)];
   for (const [code, { nextStep }] of Object.entries(problemTable)) {
-    const [, value] = labels.find(([, , codes]) => codes!.split('|').includes(code))!;
+    const [, value] = labels.findLast(([, , codes]) => new RegExp(`^(${codes})$`).test(code))!;
     const raw = value!.replace('$0', code);
     expect(raw.length, code).toBeGreaterThanOrEqual(nextStep.length);
     expect(JSON.stringify(panel)).toContain(`"${raw}":{"text":${JSON.stringify(nextStep)}`);
@@ -290,7 +290,7 @@ test('every problem links to the panel that holds its runbook', () => {
     .targets![0]!;
   const links = [...expr.matchAll(/"runbook", "(\d+)", "code", "([^"]+)"/g)];
   for (const [code, { runbook }] of Object.entries(problemTable)) {
-    const [, id] = links.find(([, , codes]) => codes!.split('|').includes(code))!;
+    const [, id] = links.findLast(([, , codes]) => new RegExp(`^(${codes})$`).test(code))!;
     const { title, options } = runbooks.panels.find((panel) => `${panel.id}` === id)!;
     expect(runbook.endsWith(title.toLowerCase()), code).toBe(true);
     expect(options?.content, code).not.toMatch(/\]\((?!\/d\/|https?:)/);
