@@ -111,6 +111,7 @@ describe.skipIf(!hasPromtool)('two histories', () => {
   };
   const split: Parameters<typeof checkMembers>[1] = [
     [queryOf('Health', 'health'), UNAVAILABLE],
+    [queryOf('Problems', ''), ['code', 'TWO_HISTORIES']],
     [alert, ['channel', 'mychannel']],
   ];
 
