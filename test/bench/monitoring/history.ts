@@ -48,15 +48,17 @@ export interface Past {
   readonly line: Line;
   readonly seconds: number;
   readonly intervalSeconds: number;
+  /** How long before the end of the history this series ends. */
+  readonly endsEarlySeconds?: number;
   /** The value at a Unix time. By default, it is the line's value. */
   readonly valueAt?: (time: number) => number;
 }
 
 /** Generates the samples that end at the Unix time `end`, one series at a time. */
 export function* historyOf(end: number, pasts: readonly Past[]): Generator<StoredSeries> {
-  for (const { line, seconds, intervalSeconds, valueAt } of pasts) {
+  for (const { line, seconds, intervalSeconds, endsEarlySeconds = 0, valueAt } of pasts) {
     const value = Number(line.value.replace('Inf', 'Infinity'));
-    const start = end - seconds;
+    const start = end - endsEarlySeconds - seconds;
     yield {
       series: `${line.name}{job="cairn",instance="${line.instance}",${line.labels}}`,
       start,

@@ -1,4 +1,4 @@
-/** `monitoring`: the CPU time that the dashboards cost Prometheus. */
+/** `monitoring`: the CPU time that the dashboards and the rules cost Prometheus. */
 import { metricsIn } from '../../monitoring/dashboard-files.ts';
 import type { Bench } from '../bench.ts';
 import { dataFolder, parseChoice, readFlags, type Values } from '../options.ts';
@@ -8,10 +8,11 @@ import { runRounds } from '../support/rounds.ts';
 import { type Workspace, withWorkspace } from '../support/workspace.ts';
 import { type Line, type Past, scrapeCluster, withChannels } from './history.ts';
 import { dashboardIn, startMeasured } from './prometheus.ts';
+import { runRules } from './rules.ts';
 
 const flags = {
-  parts: { value: 'timelines,channels', meaning: 'the parts to run' },
-  channels: { value: 1_000, meaning: 'the number of channels of the part "channels"' },
+  parts: { value: 'timelines,channels,rules', meaning: 'the parts to run' },
+  channels: { value: 1_000, meaning: 'the number of channels of the parts "channels" and "rules"' },
   rounds: { value: 3, meaning: 'the number of rounds' },
   against: otherCheckout,
   folder: dataFolder,
@@ -20,14 +21,14 @@ type Options = Values<typeof flags>;
 
 export const monitoringBench: Bench = {
   name: 'monitoring',
-  summary: "Prometheus's CPU time for timelines of a week, and for many channels",
+  summary: "Prometheus's CPU time for timelines of a week, many channels, and the rules",
   flags,
   async run(words) {
     const options = readFlags(flags, words);
-    const parts = { timelines: runTimelines, channels: runChannels };
+    const parts = { timelines: runTimelines, channels: runChannels, rules: runRules };
     const names = options.parts.split(',');
     for (const name of names.map((each) =>
-      parseChoice('parts', each, ['timelines', 'channels'] as const),
+      parseChoice('parts', each, ['timelines', 'channels', 'rules'] as const),
     ))
       await withWorkspace(options.folder, (workspace) => parts[name](options, workspace));
   },
@@ -118,6 +119,10 @@ function pastsOf(line: Line): Past[] {
     case 'cairn_raft_is_leader':
       return [past(line.name, VIEW_SECONDS), past('consensus_etcdraft_is_leader', VIEW_SECONDS)];
     case 'cairn_channel_health':
+    case 'cairn_raft_leader_id':
+    case 'cairn_raft_active_nodes':
+    case 'cairn_ledger_behind_blocks':
+    case 'cairn_ledger_block_transactions_sum':
       return [past(line.name, VIEW_SECONDS)];
     default:
       return [past(line.name, /channel="c\d/.test(line.labels) ? RATE_SECONDS : VIEW_SECONDS)];

@@ -37,7 +37,7 @@ export async function startMeasured(end: number, pasts: readonly Past[], workspa
     parameters: [
       ...[`--config.file=${configuration}`, `--storage.tsdb.path=${data}`],
       ...[`--web.listen-address=127.0.0.1:${port}`, '--storage.tsdb.retention.time=1y'],
-      '--web.enable-remote-write-receiver',
+      ...['--web.enable-remote-write-receiver', '--web.enable-lifecycle'],
       // The whole history fits in one block, so old samples are accepted and no compaction runs.
       ...['min', 'max'].map((limit) => `--storage.tsdb.${limit}-block-duration=90d`),
     ],
@@ -48,12 +48,19 @@ export async function startMeasured(end: number, pasts: readonly Past[], workspa
   await until('Prometheus is ready', isReady, 60_000);
   await remoteWrite(url, historyOf(end, pasts));
   // Until a series is written again, Prometheus checks every sample of its last write for isolation,
-  // which makes reading a long history take quadratic time.
-  const next = pasts.map((past) => ({ ...past, seconds: 0 }));
+  // which makes reading a long history take quadratic time. Rules continue the series that end early.
+  const next = pasts.flatMap((past) => (past.endsEarlySeconds ? [] : { ...past, seconds: 0 }));
   await remoteWrite(url, historyOf(end + 1, next));
   const cpuSeconds = () => cpuSecondsOf([{ name: '', pid: child.pid }]).get('')!;
 
   return {
+    url,
+    /** Replaces the configuration, which is empty at the start. */
+    async configure(settings: object): Promise<void> {
+      writeFileSync(configuration, JSON.stringify(settings));
+      const response = await fetch(`${url}/-/reload`, { method: 'POST' });
+      if (!response.ok) throw new Error(`The reload failed: ${await response.text()}`);
+    },
     async cpuSecondsOf(work: () => Promise<unknown>): Promise<number> {
       const before = cpuSeconds();
       await work();
