@@ -18,7 +18,7 @@ import { commandsIn, type LocalCluster, startLocalCluster } from '../cli/support
 import { story } from '../docs/story.ts';
 import { findFreePorts } from '../support/ports.ts';
 import { settled } from '../support/settled.ts';
-import { dashboards, fillVariables, panelsOf } from './dashboard-files.ts';
+import { dashboards, fillVariables, panelsOf, rules } from './dashboard-files.ts';
 
 const CHANNEL = ['-c', 'mychannel'];
 const ORDERERS = 8;
@@ -31,6 +31,12 @@ const OLD_TRANSACTIONS = 5_000;
 const RATE_WINDOW = '5s';
 /** These alerts describe the machine that runs the test. */
 const MACHINE_ALERTS = 'CairnEventLoopLag|CairnSlowDisk|CairnDiskFilling';
+/**
+ * A burst keeps this alert pending for its window of two minutes, which is shorter than its delay.
+ * The test scales that window down, so that only messages that are still being dropped count.
+ */
+const DROP_ALERT = 'CairnMessagesDropped';
+const dropping = rules.find(({ alert }) => alert === DROP_ALERT)!.expr.replace('2m', RATE_WINDOW);
 
 const program = findPrometheus(process.env);
 let cluster: LocalCluster;
@@ -127,8 +133,9 @@ async function expectDashboards(truth: Truth): Promise<void> {
       rate: await Promise.all(
         ratePanels.map(([name, id, ref]) => valuesOf(queryOf(name, id, ref))),
       ),
+      dropReasons: await labelsOf(dropping, 'reason'),
       alerts: await labelsOf(
-        `group by (alertname) (ALERTS{alertname!~"${MACHINE_ALERTS}"})`,
+        `group by (alertname) (ALERTS{alertname!~"${MACHINE_ALERTS}|${DROP_ALERT}"})`,
         'alertname',
       ),
     };
@@ -150,6 +157,7 @@ async function expectDashboards(truth: Truth): Promise<void> {
       tolerated: [[tolerated], [tolerated]],
       height: [[height], [height]],
       rate: [[rate], [rate], [rate]],
+      dropReasons: [],
       alerts,
     });
   };
