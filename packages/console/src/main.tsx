@@ -20,14 +20,13 @@ import { CertifiedFault } from './components/chain.tsx';
 import { HealthLine } from './components/health.tsx';
 import { type Loaded, useLoaded, WhenLoaded } from './components/loading.tsx';
 import {
-  ApiError,
   type ChannelInfo,
   type ChannelSummary,
   channelInfo,
   hasToken,
-  listChannels,
   storeControlsKey,
 } from './model/api.ts';
+import { loadAvailableChannels } from './model/available-channels.ts';
 import { ChannelWatch, type WatchProps } from './model/channel-watch.ts';
 import { BlockPage } from './pages/block-page.tsx';
 import { ChannelsPage } from './pages/channels-page.tsx';
@@ -40,9 +39,6 @@ import { SettingsPage } from './pages/settings-page.tsx';
 import { TransactionPage } from './pages/transaction-page.tsx';
 import { TransactionsPage } from './pages/transactions-page.tsx';
 import { useDroppedFiles } from './proofs/proof-inputs.ts';
-
-const NO_CHANNEL_MESSAGE =
-  'No channels are available yet. Wait for the orderers to start, or create one with "cairn channel create".';
 
 const RETRY_DELAY_MS = 1_000;
 
@@ -75,12 +71,7 @@ const UnsupportedFilter = ({ name }: { readonly name: string }) => (
 );
 
 function Console({ route }: { readonly route: Route }) {
-  const channels = useLoaded('channels', async () => {
-    const found = await listChannels();
-    // Treat an empty list as an error so that it is retried: the orderers may still be starting.
-    if (found.length === 0) throw new ApiError('CHANNEL_NOT_FOUND', NO_CHANNEL_MESSAGE);
-    return found;
-  });
+  const channels = useLoaded('channels', loadAvailableChannels);
   if (channels.state === 'failed' && channels.code === 'NOT_AUTHENTICATED') {
     return <Login message={channels.message} />;
   }
