@@ -28,6 +28,7 @@ const ids: Readonly<Record<string, number>> = {
   'recover.md': 23,
   'upgrade.md': 24,
   'alerts.md#cairnblocksrefused': 25,
+  'alerts.md#cairntwohistories': 26,
 };
 
 /** `runbook` is a path in the manual. Throws if it has no id, or if two runbooks share an id. */

@@ -29,7 +29,7 @@ const rows = {
     title: 'Two histories',
     message: 'Two histories of the channel are running, and receipts from one will be void.',
     nextStep: 'Stop the applications. "cairn status" shows both histories, and how to end one.',
-    runbook: 'docs/operations/alerts.md#cairnchannelforked',
+    runbook: 'docs/operations/alerts.md#cairntwohistories',
   },
   CHANNEL_REMOVED: {
     severity: 'warning',
@@ -162,7 +162,7 @@ const rows = {
     title: 'Unapproved recovery',
     message: "The orderer has a recovery that the channel's administrators have not approved.",
     nextStep: 'Stop the applications. "cairn status" shows both histories, and how to end one.',
-    runbook: 'docs/operations/alerts.md#cairnchannelforked',
+    runbook: 'docs/operations/alerts.md#cairntwohistories',
   },
   CHANNEL_FORKED: {
     severity: 'error',
