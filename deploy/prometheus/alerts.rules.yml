@@ -332,76 +332,6 @@ groups:
           summary: "{{ $labels.channel }} cannot tolerate another failure"
           description: "Only a bare quorum of the voters of {{ $labels.channel }} is working. Ordering stops if one more fails."
           runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
-      # Only the leader's count is used, because a joining member replays earlier configurations.
-      - record: cairn:channel_voters
-        expr: |
-          max by (job, namespace, cluster, channel, ledger) (
-            (cairn_raft_cluster_size and cairn_raft_is_leader == 1)
-              * ignoring (ledger) group_left (ledger) cairn:member
-          ) > 0
-      # Ignores the voters that a procedure adds only briefly.
-      - record: cairn:channel_voters:min30m
-        expr: min_over_time(cairn:channel_voters[30m])
-      # A removed member is not missing, so no other alert reports an unfinished rotation or replacement.
-      # `last_over_time` bridges elections. Hourly samples keep the range of three days cheap.
-      - alert: CairnFewerVoters
-        expr: |
-          last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[2h])
-            or
-          last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[3d:1h])
-        for: 30m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.channel }} was left with fewer voters: {{ $value }}"
-          description: "For 30 minutes, {{ $labels.channel }} has had fewer voters than it had within the last three days. A key rotation or a replacement may be unfinished."
-          runbook_url: docs/operations/alerts.md#cairnfewervoters
-      - alert: CairnManyLeaderChanges
-        # Counts changes of the election time that the leader reports, which a follower's restart or
-        # reconnect does not affect. Leadership transfers, as during an upgrade, cause no pause and
-        # are not counted, even if the member that took over has since been removed.
-        expr: |
-          changes(
-            max by (job, namespace, cluster, channel, ledger) (
-              (cairn_raft_leader_since_timestamp_seconds and cairn_raft_is_leader == 1)
-                * ignoring (ledger) group_left (ledger) cairn:member
-            )[15m:15s]
-          )
-            - (
-              sum by (job, namespace, cluster, channel, ledger) (
-                round(increase(cairn_raft_handovers_total[15m]))
-                  * ignoring (ledger) group_left (ledger) (cairn:member or ignoring (ledger) cairn_channel_info)
-              )
-                or
-              0 * group by (job, namespace, cluster, channel, ledger) (cairn:member)
-            )
-            >= 4
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.channel }} has frequent leader changes"
-          description: "The leader of {{ $labels.channel }} has changed {{ $value | humanize }} times in 15 minutes, excluding leadership transfers. Each change pauses ordering for one or two seconds."
-          runbook_url: docs/operations/alerts.md#cairnmanyleaderchanges
-      # At a high write rate, a distant member that keeps pace is many blocks behind. The leader
-      # measures the lag in time, and then reports no problem.
-      - alert: CairnFollowerLags
-        expr: |
-          max by (job, namespace, cluster, channel, ledger, peer) (
-            (
-              (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
-                unless ignoring (peer)
-              (cairn_channel_health == 0 unless ignoring (code, member, severity) cairn:problem > 0)
-            )
-              * ignoring (ledger, peer) group_left (ledger) cairn:member
-          ) > 64
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.peer }} is behind on {{ $labels.channel }}"
-          description: "{{ $labels.peer }} is missing {{ $value }} committed blocks of {{ $labels.channel }} and has not caught up for 5 minutes."
-          runbook_url: docs/operations/alerts.md#cairnfollowerlags
       - alert: CairnReleasesApart
         expr: |
           max without (channel) (
@@ -525,6 +455,109 @@ groups:
           summary: "Most submissions to {{ $labels.channel }} are failing"
           description: "{{ $labels.channel }} answers {{ $value | humanize }} submissions per second with an error, not counting conflicts. The channel dashboard shows the error codes."
           runbook_url: docs/operations/alerts.md#cairnsubmissionsfailing
+  # These rules read minutes or days of every channel's series, or wait for minutes anyway. With 1,000
+  # channels, they would keep the rules about outages from finishing within their interval.
+  - name: cairn-trends
+    interval: 15s
+    rules:
+      # Only the leader's count is used, because a joining member replays earlier configurations.
+      - record: cairn:channel_voters
+        expr: |
+          max by (job, namespace, cluster, channel, ledger) (
+            (cairn_raft_cluster_size and cairn_raft_is_leader == 1)
+              * ignoring (ledger) group_left (ledger) cairn:member
+          ) > 0
+      # Ignores the voters that a procedure adds only briefly.
+      - record: cairn:channel_voters:min30m
+        expr: min_over_time(cairn:channel_voters[30m])
+      # A removed member is not missing, so no other alert reports an unfinished rotation or replacement.
+      # `last_over_time` bridges elections. Hourly samples keep the range of three days cheap.
+      - alert: CairnFewerVoters
+        expr: |
+          last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[2h])
+            or
+          last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[3d:1h])
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.channel }} was left with fewer voters: {{ $value }}"
+          description: "For 30 minutes, {{ $labels.channel }} has had fewer voters than it had within the last three days. A key rotation or a replacement may be unfinished."
+          runbook_url: docs/operations/alerts.md#cairnfewervoters
+      - alert: CairnManyLeaderChanges
+        # Counts changes of the election time that the leader reports, which a follower's restart or
+        # reconnect does not affect. Leadership transfers, as during an upgrade, cause no pause and
+        # are not counted, even if the member that took over has since been removed.
+        expr: |
+          changes(
+            max by (job, namespace, cluster, channel, ledger) (
+              (cairn_raft_leader_since_timestamp_seconds and cairn_raft_is_leader == 1)
+                * ignoring (ledger) group_left (ledger) cairn:member
+            )[15m:15s]
+          )
+            - (
+              sum by (job, namespace, cluster, channel, ledger) (
+                round(increase(cairn_raft_handovers_total[15m]))
+                  * ignoring (ledger) group_left (ledger) (cairn:member or ignoring (ledger) cairn_channel_info)
+              )
+                or
+              0 * group by (job, namespace, cluster, channel, ledger) (cairn:member)
+            )
+            >= 4
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.channel }} has frequent leader changes"
+          description: "The leader of {{ $labels.channel }} has changed {{ $value | humanize }} times in 15 minutes, excluding leadership transfers. Each change pauses ordering for one or two seconds."
+          runbook_url: docs/operations/alerts.md#cairnmanyleaderchanges
+      # At a high write rate, a distant member that keeps pace is many blocks behind. The leader
+      # measures the lag in time, and then reports no problem.
+      - alert: CairnFollowerLags
+        expr: |
+          max by (job, namespace, cluster, channel, ledger, peer) (
+            (
+              (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
+                unless ignoring (peer)
+              (cairn_channel_health == 0 unless ignoring (code, member, severity) cairn:problem > 0)
+            )
+              * ignoring (ledger, peer) group_left (ledger) cairn:member
+          ) > 64
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.peer }} is behind on {{ $labels.channel }}"
+          description: "{{ $labels.peer }} is missing {{ $value }} committed blocks of {{ $labels.channel }} and has not caught up for 5 minutes."
+          runbook_url: docs/operations/alerts.md#cairnfollowerlags
+      - alert: CairnOverloaded
+        expr: |
+          sum by (job, namespace, cluster, channel, ledger) (
+            rate(cairn_submit_refused_total{code="OVERLOADED"}[2m]) * ignoring (code, ledger) group_left (ledger) cairn:member
+          ) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.channel }} is overloaded"
+          description: "The leader of {{ $labels.channel }} is rejecting {{ $value | humanize }} transactions per second with OVERLOADED."
+          runbook_url: docs/operations/alerts.md#cairnoverloaded
+      - alert: CairnBlocksRefused
+        expr: increase(cairn_ledger_verify_failures_total[10m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} is rejecting blocks of {{ $labels.channel }}"
+          description: "{{ $labels.instance }} received blocks of {{ $labels.channel }} that failed verification: {{ $labels.reason }}."
+          runbook_url: docs/operations/alerts.md#cairnblocksrefused
+      - alert: CairnContradiction
+        expr: increase(cairn_ledger_evidence_total[10m]) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "Voters of {{ $labels.channel }} contradict each other"
+          description: "{{ $labels.instance }} has evidence that voters of {{ $labels.channel }} have signed contradictory blocks."
+          runbook_url: docs/operations/alerts.md#cairncontradiction
   - name: cairn-blocks
     rules:
       - alert: CairnSubmissionsStuck
@@ -546,26 +579,6 @@ groups:
           summary: "Submissions to {{ $labels.channel }} are stuck"
           description: "Transactions are queued in {{ $labels.channel }}, but no block has been committed for a minute."
           runbook_url: docs/operations/alerts.md#cairnsubmissionsstuck
-      - alert: CairnOverloaded
-        expr: |
-          sum by (job, namespace, cluster, channel, ledger) (
-            rate(cairn_submit_refused_total{code="OVERLOADED"}[2m]) * ignoring (code, ledger) group_left (ledger) cairn:member
-          ) > 0
-        for: 5m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.channel }} is overloaded"
-          description: "The leader of {{ $labels.channel }} is rejecting {{ $value | humanize }} transactions per second with OVERLOADED."
-          runbook_url: docs/operations/alerts.md#cairnoverloaded
-      - alert: CairnBlocksRefused
-        expr: increase(cairn_ledger_verify_failures_total[10m]) > 0
-        labels:
-          severity: critical
-        annotations:
-          summary: "{{ $labels.instance }} is rejecting blocks of {{ $labels.channel }}"
-          description: "{{ $labels.instance }} received blocks of {{ $labels.channel }} that failed verification: {{ $labels.reason }}."
-          runbook_url: docs/operations/alerts.md#cairnblocksrefused
       - alert: CairnChannelFailed
         expr: |
           cairn_channel_status == 3 unless cairn_channel_forked == 1
@@ -599,14 +612,6 @@ groups:
           summary: "{{ $labels.channel }} has forked on {{ $labels.instance }}"
           description: '{{ $labels.channel }} continued with another history, and has stopped on {{ $labels.instance }}.{{ if ge $value 0.0 }} Abandoned blocks: {{ $value | printf "%.0f" }}.{{ end }} Once the channel has a leader, run "cairn member add {{ $labels.instance }} -c {{ $labels.channel }}", which keeps the abandoned blocks.'
           runbook_url: docs/operations/alerts.md#cairnchannelforked
-      - alert: CairnContradiction
-        expr: increase(cairn_ledger_evidence_total[10m]) > 0
-        labels:
-          severity: critical
-        annotations:
-          summary: "Voters of {{ $labels.channel }} contradict each other"
-          description: "{{ $labels.instance }} has evidence that voters of {{ $labels.channel }} have signed contradictory blocks."
-          runbook_url: docs/operations/alerts.md#cairncontradiction
       # Use the minimum, because the orderer that has received the most signatures is the most up to
       # date.
       - alert: CairnNotCertified

@@ -33,7 +33,9 @@ groups:
       - record: consensus_etcdraft_data_persist_duration_count
         expr: cairn_store_persist_seconds_count
 
+  # This group and fabric-blockcutter record dozens of series per channel, so they run less often.
   - name: fabric-broadcast
+    interval: 15s
     rules:
       - record: broadcast_processed_count
         expr: >-
@@ -66,6 +68,7 @@ groups:
           unless on (channel) front_channel_is_serving{ledger=""}
 
   - name: fabric-blockcutter
+    interval: 15s
     rules:
       - record: blockcutter_block_fill_duration_bucket
         expr: cairn_ledger_block_fill_seconds_bucket

@@ -65,7 +65,8 @@ describe('the documentation', () => {
     const all = [...metricNames, ...postgresMetrics.map(({ name }) => name)];
     const isMetric = (name: string) =>
       all.some((known) => known === name || known.startsWith(`${name}_`));
-    expect(metrics.filter((name) => !isMetric(name))).toEqual([]);
+    const isOfHistogram = (name: string) => all.includes(name.replace(/(?<=_seconds)_count$/, ''));
+    expect(metrics.filter((name) => !isMetric(name) && !isOfHistogram(name))).toEqual([]);
   });
 
   test('mentions only commands that exist', () => {

@@ -32,7 +32,8 @@ const RATE_WINDOW = '5s';
 /** These alerts describe the machine that runs the test. */
 const MACHINE_ALERTS = 'CairnEventLoopLag|CairnSlowDisk|CairnDiskFilling';
 /**
- * A burst keeps this alert pending for its window of two minutes, which is shorter than its delay.
+ * A new member drops the frames of its peers until it has replayed the configuration that lists them.
+ * That burst keeps this alert pending for its window of two minutes, which is shorter than its delay.
  * The test scales that window down, so that only messages that are still being dropped count.
  */
 const DROP_ALERT = 'CairnMessagesDropped';

@@ -271,67 +271,6 @@ spec:
             summary: "{{ $labels.channel }} cannot tolerate another failure"
             description: Only a bare quorum of the voters of {{ $labels.channel }} is working. Ordering stops if one more fails.
             runbook_url: docs/operations/alerts.md#cairnonefailurefromstopping
-        - record: cairn:channel_voters
-          expr: |
-            max by (job, namespace, cluster, channel, ledger) (
-              (cairn_raft_cluster_size and cairn_raft_is_leader == 1)
-                * ignoring (ledger) group_left (ledger) cairn:member
-            ) > 0
-        - record: cairn:channel_voters:min30m
-          expr: min_over_time(cairn:channel_voters[30m])
-        - alert: CairnFewerVoters
-          expr: |
-            last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[2h])
-              or
-            last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[3d:1h])
-          for: 30m
-          labels:
-            severity: warning
-          annotations:
-            summary: "{{ $labels.channel }} was left with fewer voters: {{ $value }}"
-            description: For 30 minutes, {{ $labels.channel }} has had fewer voters than it had within the last three days. A key rotation or a replacement may be unfinished.
-            runbook_url: docs/operations/alerts.md#cairnfewervoters
-        - alert: CairnManyLeaderChanges
-          expr: |
-            changes(
-              max by (job, namespace, cluster, channel, ledger) (
-                (cairn_raft_leader_since_timestamp_seconds and cairn_raft_is_leader == 1)
-                  * ignoring (ledger) group_left (ledger) cairn:member
-              )[15m:15s]
-            )
-              - (
-                sum by (job, namespace, cluster, channel, ledger) (
-                  round(increase(cairn_raft_handovers_total[15m]))
-                    * ignoring (ledger) group_left (ledger) (cairn:member or ignoring (ledger) cairn_channel_info)
-                )
-                  or
-                0 * group by (job, namespace, cluster, channel, ledger) (cairn:member)
-              )
-              >= 4
-          for: 5m
-          labels:
-            severity: warning
-          annotations:
-            summary: "{{ $labels.channel }} has frequent leader changes"
-            description: The leader of {{ $labels.channel }} has changed {{ $value | humanize }} times in 15 minutes, excluding leadership transfers. Each change pauses ordering for one or two seconds.
-            runbook_url: docs/operations/alerts.md#cairnmanyleaderchanges
-        - alert: CairnFollowerLags
-          expr: |
-            max by (job, namespace, cluster, channel, ledger, peer) (
-              (
-                (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
-                  unless ignoring (peer)
-                (cairn_channel_health == 0 unless ignoring (code, member, severity) cairn:problem > 0)
-              )
-                * ignoring (ledger, peer) group_left (ledger) cairn:member
-            ) > 64
-          for: 5m
-          labels:
-            severity: warning
-          annotations:
-            summary: "{{ $labels.peer }} is behind on {{ $labels.channel }}"
-            description: "{{ $labels.peer }} is missing {{ $value }} committed blocks of {{ $labels.channel }} and has not caught up for 5 minutes."
-            runbook_url: docs/operations/alerts.md#cairnfollowerlags
         - alert: CairnReleasesApart
           expr: |
             max without (channel) (
@@ -436,6 +375,98 @@ spec:
             summary: Most submissions to {{ $labels.channel }} are failing
             description: "{{ $labels.channel }} answers {{ $value | humanize }} submissions per second with an error, not counting conflicts. The channel dashboard shows the error codes."
             runbook_url: docs/operations/alerts.md#cairnsubmissionsfailing
+    - name: cairn-trends
+      interval: 15s
+      rules:
+        - record: cairn:channel_voters
+          expr: |
+            max by (job, namespace, cluster, channel, ledger) (
+              (cairn_raft_cluster_size and cairn_raft_is_leader == 1)
+                * ignoring (ledger) group_left (ledger) cairn:member
+            ) > 0
+        - record: cairn:channel_voters:min30m
+          expr: min_over_time(cairn:channel_voters[30m])
+        - alert: CairnFewerVoters
+          expr: |
+            last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[2h])
+              or
+            last_over_time(cairn:channel_voters[5m]) < max_over_time(cairn:channel_voters:min30m[3d:1h])
+          for: 30m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.channel }} was left with fewer voters: {{ $value }}"
+            description: For 30 minutes, {{ $labels.channel }} has had fewer voters than it had within the last three days. A key rotation or a replacement may be unfinished.
+            runbook_url: docs/operations/alerts.md#cairnfewervoters
+        - alert: CairnManyLeaderChanges
+          expr: |
+            changes(
+              max by (job, namespace, cluster, channel, ledger) (
+                (cairn_raft_leader_since_timestamp_seconds and cairn_raft_is_leader == 1)
+                  * ignoring (ledger) group_left (ledger) cairn:member
+              )[15m:15s]
+            )
+              - (
+                sum by (job, namespace, cluster, channel, ledger) (
+                  round(increase(cairn_raft_handovers_total[15m]))
+                    * ignoring (ledger) group_left (ledger) (cairn:member or ignoring (ledger) cairn_channel_info)
+                )
+                  or
+                0 * group by (job, namespace, cluster, channel, ledger) (cairn:member)
+              )
+              >= 4
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.channel }} has frequent leader changes"
+            description: The leader of {{ $labels.channel }} has changed {{ $value | humanize }} times in 15 minutes, excluding leadership transfers. Each change pauses ordering for one or two seconds.
+            runbook_url: docs/operations/alerts.md#cairnmanyleaderchanges
+        - alert: CairnFollowerLags
+          expr: |
+            max by (job, namespace, cluster, channel, ledger, peer) (
+              (
+                (cairn_raft_follower_lag_blocks unless timestamp(cairn_raft_follower_lag_blocks) < ignoring (channel, peer) group_left () cairn:cutoff)
+                  unless ignoring (peer)
+                (cairn_channel_health == 0 unless ignoring (code, member, severity) cairn:problem > 0)
+              )
+                * ignoring (ledger, peer) group_left (ledger) cairn:member
+            ) > 64
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.peer }} is behind on {{ $labels.channel }}"
+            description: "{{ $labels.peer }} is missing {{ $value }} committed blocks of {{ $labels.channel }} and has not caught up for 5 minutes."
+            runbook_url: docs/operations/alerts.md#cairnfollowerlags
+        - alert: CairnOverloaded
+          expr: |
+            sum by (job, namespace, cluster, channel, ledger) (
+              rate(cairn_submit_refused_total{code="OVERLOADED"}[2m]) * ignoring (code, ledger) group_left (ledger) cairn:member
+            ) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $labels.channel }} is overloaded"
+            description: The leader of {{ $labels.channel }} is rejecting {{ $value | humanize }} transactions per second with OVERLOADED.
+            runbook_url: docs/operations/alerts.md#cairnoverloaded
+        - alert: CairnBlocksRefused
+          expr: increase(cairn_ledger_verify_failures_total[10m]) > 0
+          labels:
+            severity: critical
+          annotations:
+            summary: "{{ $labels.instance }} is rejecting blocks of {{ $labels.channel }}"
+            description: "{{ $labels.instance }} received blocks of {{ $labels.channel }} that failed verification: {{ $labels.reason }}."
+            runbook_url: docs/operations/alerts.md#cairnblocksrefused
+        - alert: CairnContradiction
+          expr: increase(cairn_ledger_evidence_total[10m]) > 0
+          labels:
+            severity: critical
+          annotations:
+            summary: Voters of {{ $labels.channel }} contradict each other
+            description: "{{ $labels.instance }} has evidence that voters of {{ $labels.channel }} have signed contradictory blocks."
+            runbook_url: docs/operations/alerts.md#cairncontradiction
     - name: cairn-blocks
       rules:
         - alert: CairnSubmissionsStuck
@@ -457,26 +488,6 @@ spec:
             summary: Submissions to {{ $labels.channel }} are stuck
             description: Transactions are queued in {{ $labels.channel }}, but no block has been committed for a minute.
             runbook_url: docs/operations/alerts.md#cairnsubmissionsstuck
-        - alert: CairnOverloaded
-          expr: |
-            sum by (job, namespace, cluster, channel, ledger) (
-              rate(cairn_submit_refused_total{code="OVERLOADED"}[2m]) * ignoring (code, ledger) group_left (ledger) cairn:member
-            ) > 0
-          for: 5m
-          labels:
-            severity: warning
-          annotations:
-            summary: "{{ $labels.channel }} is overloaded"
-            description: The leader of {{ $labels.channel }} is rejecting {{ $value | humanize }} transactions per second with OVERLOADED.
-            runbook_url: docs/operations/alerts.md#cairnoverloaded
-        - alert: CairnBlocksRefused
-          expr: increase(cairn_ledger_verify_failures_total[10m]) > 0
-          labels:
-            severity: critical
-          annotations:
-            summary: "{{ $labels.instance }} is rejecting blocks of {{ $labels.channel }}"
-            description: "{{ $labels.instance }} received blocks of {{ $labels.channel }} that failed verification: {{ $labels.reason }}."
-            runbook_url: docs/operations/alerts.md#cairnblocksrefused
         - alert: CairnChannelFailed
           expr: |
             cairn_channel_status == 3 unless cairn_channel_forked == 1
@@ -506,14 +517,6 @@ spec:
             summary: "{{ $labels.channel }} has forked on {{ $labels.instance }}"
             description: '{{ $labels.channel }} continued with another history, and has stopped on {{ $labels.instance }}.{{ if ge $value 0.0 }} Abandoned blocks: {{ $value | printf "%.0f" }}.{{ end }} Once the channel has a leader, run "cairn member add {{ $labels.instance }} -c {{ $labels.channel }}", which keeps the abandoned blocks.'
             runbook_url: docs/operations/alerts.md#cairnchannelforked
-        - alert: CairnContradiction
-          expr: increase(cairn_ledger_evidence_total[10m]) > 0
-          labels:
-            severity: critical
-          annotations:
-            summary: Voters of {{ $labels.channel }} contradict each other
-            description: "{{ $labels.instance }} has evidence that voters of {{ $labels.channel }} have signed contradictory blocks."
-            runbook_url: docs/operations/alerts.md#cairncontradiction
         - alert: CairnNotCertified
           expr: min by (job, namespace, cluster, channel, ledger) (cairn_ledger_uncertified_seconds * ignoring (ledger) group_left (ledger) cairn:member) > 60
           for: 1m
@@ -861,6 +864,7 @@ spec:
         - record: consensus_etcdraft_data_persist_duration_count
           expr: cairn_store_persist_seconds_count
     - name: fabric-broadcast
+      interval: 15s
       rules:
         - record: broadcast_processed_count
           expr: cairn_submit_seconds_count unless ignoring (ledger) (cairn_channel_info and on (channel, ledger) front_channel_is_serving) unless on (channel) front_channel_is_serving{ledger=""}
@@ -878,6 +882,7 @@ spec:
         - record: deliver_requests_received
           expr: sum without (kind, result) (cairn_read_requests_total{kind="deliver"}) unless ignoring (ledger) (cairn_channel_info and on (channel, ledger) front_channel_is_serving) unless on (channel) front_channel_is_serving{ledger=""}
     - name: fabric-blockcutter
+      interval: 15s
       rules:
         - record: blockcutter_block_fill_duration_bucket
           expr: cairn_ledger_block_fill_seconds_bucket
