@@ -14,6 +14,7 @@ import {
 } from '@cairn/toolkit';
 import { z } from 'zod';
 import { requireOwnDirectory } from './cluster-file.ts';
+import { knownChannels } from './genesis.ts';
 import type { ClusterDirectory } from './paths.ts';
 
 // Both values become arguments of `ssh`, and the host is also part of URLs and certificates.
@@ -82,6 +83,15 @@ export function requireMachine(clusterDir: ClusterDirectory, name: string): Mach
     `${name} has no machine. Assign one with "cairn orderer add ${name} --machine HOST".`,
   );
 }
+
+/**
+ * Returns whether the orderer cannot be running yet, so that its host may simply be corrected. A
+ * deployment records the public key before it starts an orderer. An orderer whose seed is in the
+ * directory may have been installed by hand.
+ */
+export const isUndeployed = (clusterDir: ClusterDirectory, name: string): boolean =>
+  !existsSync(clusterDir.signingKey(name)) &&
+  (!existsSync(clusterDir.signingSeed(name)) || knownChannels(clusterDir).length === 0);
 
 export function writeMachines(clusterDir: ClusterDirectory, machines: readonly Machine[]): void {
   writeFile(clusterDir.machinesFile, `${JSON.stringify({ machines }, null, 2)}\n`);

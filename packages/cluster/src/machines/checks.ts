@@ -86,7 +86,12 @@ export function findNewerDeployment(
 }
 
 /** Describes what an operator has set up on the machine itself, and a deployment would discard. */
-export function findLocalEdits(target: MachineTarget, facts: Facts, files: readonly ManagedFile[]) {
+export function findLocalEdits(
+  target: MachineTarget,
+  facts: Facts,
+  files: readonly ManagedFile[],
+  howToOverwrite: string,
+) {
   const label = labelOf(target);
   const edits = files.flatMap(({ path, content, isSettings }) => {
     const present = facts.files.get(path);
@@ -97,8 +102,8 @@ export function findLocalEdits(target: MachineTarget, facts: Facts, files: reado
     const destination = path.endsWith('.service')
       ? 'a drop-in ("systemctl edit")'
       : 'the cluster directory';
-    return `${path} on ${label} has settings that would be lost (${lines}). Move them to ${destination}, or add --overwrite.`;
+    return `${path} on ${label} has settings that would be lost (${lines}). Move them to ${destination}, or ${howToOverwrite}.`;
   });
-  const server = `${label} runs a NATS server that Cairn did not set up. If nothing uses that server, add --overwrite to replace it.`;
+  const server = `${label} runs a NATS server that Cairn did not set up. If nothing uses that server, ${howToOverwrite} to replace it.`;
   return target.runsNats && facts.hasOtherNats ? [...edits, server] : edits;
 }

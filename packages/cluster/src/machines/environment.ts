@@ -49,8 +49,10 @@ const HEADER = `# Settings for all machines. Run "cairn deploy" after you edit t
 `;
 
 /** Sets variables in `cairn.env`, and keeps its other lines. */
-export function setSharedVariables(clusterDir: ClusterDirectory, variables: Variables): void {
-  const path = clusterDir.sharedEnvironment;
+export const setSharedVariables = (clusterDir: ClusterDirectory, variables: Variables): void =>
+  setVariables(clusterDir.sharedEnvironment, variables);
+
+export function setVariables(path: string, variables: Variables): void {
   const lines = (readEnvironmentText(path) ?? HEADER).split(/(?<=(?<!\\)\n)/);
   const kept = lines.filter(
     (line) => !Object.keys(variablesIn(line)).some((it) => it in variables),

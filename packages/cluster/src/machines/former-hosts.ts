@@ -15,7 +15,7 @@ import type { DeployContext } from './quorum.ts';
 const NATS_PORT = 4222;
 const PROBE_TIMEOUT_MS = 2_000;
 
-function runsNats(host: string, port = NATS_PORT): Promise<boolean> {
+export function runsNats(host: string, port = NATS_PORT): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port });
     const finish = (isOpen: boolean): void => {

@@ -15,7 +15,7 @@ import { existsSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { type Member, type MemberRole, parseOrdererName } from '@cairn/ledger';
 import { makeDirectory, movePath, removeFile } from '@cairn/platform/files';
-import { rejected, retryOnCode, usageError } from '@cairn/toolkit';
+import { describeFailure, rejected, retryOnCode, unavailable, usageError } from '@cairn/toolkit';
 import { CairnError, cairnError } from '@cairn/transport';
 import { type Administration, mapConcurrently } from '../channels/administration.ts';
 import type { SignerInput } from '../channels/approvals.ts';
@@ -25,11 +25,12 @@ import { roleOf } from '../channels/plan.ts';
 import { channelsOfOrderer, isRemovedLedger } from '../channels/roles.ts';
 import { readConfirmedState, requireConfirmed } from '../channels/state.ts';
 import { requireClusterFile, requireOrderer } from '../directory/cluster-file.ts';
-import { isRemovedHere } from '../directory/genesis.ts';
+import { isRemovedHere, knownChannels } from '../directory/genesis.ts';
 import { generateSeed, signingKeyOf } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
 import {
   findMachine,
+  isUndeployed,
   type Machine,
   type MachineAddress,
   requireMachine,
@@ -41,11 +42,14 @@ import { prefixInEffect } from '../directory/prefix.ts';
 import { sortedByName, writeNatsConfiguration } from '../directory/user-lists.ts';
 import { addOrderer, requireOrdererName } from '../lifecycle/orderers.ts';
 import { readRotation, rejectRotationInOrganization } from '../lifecycle/rotate-key.ts';
+import { withoutAdviceOn } from './advice.ts';
 import { requireFormerHostsDown } from './former-hosts.ts';
+import { moveNatsServer } from './move-nats.ts';
+import { moveNatsAddress } from './nats-addresses.ts';
 import type { DeployContext } from './quorum.ts';
 import { requireBackup, restoreOnMachine } from './restore.ts';
 import { Rollout, targetsOf } from './rollout.ts';
-import { moveNatsAddress } from './setup.ts';
+import { withAddress } from './setup.ts';
 import { labelOf } from './ssh.ts';
 
 interface Membership {
@@ -86,7 +90,11 @@ function requireFreeHost(
   { host }: MachineAddress,
 ): void {
   const other = targetsOf(clusterDir).find((it) => it.host === host && it.name !== name);
-  if (other !== undefined) throw usageError(`${host} is already the machine of ${other.name}.`);
+  if (other === undefined) return;
+  const advice = other.hasOrderer
+    ? 'Choose another machine. To move only a NATS server there, first retire the orderer that runs next to that server.'
+    : `That orderer is retired, so you can reuse its name with "cairn orderer add ${other.name} --machine ${host}".`;
+  throw usageError(`${host} is already the machine of ${other.name}. ${advice}`);
 }
 
 export interface AddRequest extends MachineRequest {
@@ -102,7 +110,7 @@ export async function addMachine(name: string, request: AddRequest, context: Dep
   requireFreeHost(clusterDir, name, address);
   if (backup !== undefined) requireBackup(backup);
   const present = targetsOf(clusterDir).find((target) => target.name === name);
-  if (present?.hasOrderer && present.host !== address.host) {
+  if (present?.hasOrderer && present.host !== address.host && !isUndeployed(clusterDir, name)) {
     throw rejected(
       `${name} is already on ${present.host}. Choose another name, or move it with "cairn orderer replace ${name} --machine ${address.host}".`,
     );
@@ -139,37 +147,77 @@ export interface ReplaceRequest extends MachineRequest {
   readonly address?: MachineAddress | undefined;
 }
 
+export interface ReplaceReport extends MachinesReport {
+  /** The orderers that have kept their keys. */
+  readonly intact: readonly string[];
+  /** The orderers that had no key to replace, because the first deployment did not reach them. */
+  readonly installed: readonly string[];
+}
+
+/** Returns the existing machine that is to take over the NATS server of a retired orderer, if any. */
+function findSuccessor(clusterDir: ClusterDirectory, name: string, address: MachineAddress) {
+  const targets = targetsOf(clusterDir);
+  const former = findMachine(clusterDir, name);
+  const other = targets.find((it) => it.host === address.host && it.name !== name);
+  const isRetired = !targets.some((it) => it.name === name && it.hasOrderer);
+  if (former === undefined || other === undefined || !isRetired) return null;
+  // An interrupted move has already passed the role on.
+  if (!former.runsNats && !other.runsNats) return null;
+  const { hasOrderer: _, ...successor } = other;
+  return { former, successor: { ...successor, user: address.user ?? successor.user } };
+}
+
 /** Several orderers leave in one change, because a channel may have no quorum after only one has. */
 export async function replaceMachines(
   names: readonly string[],
   request: ReplaceRequest,
   context: DeployContext,
-): Promise<MachinesReport & { readonly intact: readonly string[] }> {
+): Promise<ReplaceReport> {
   const { clusterDir } = context;
   const { address, backup, overwrite } = request;
   rejectRotationInOrganization(clusterDir, names[0]);
-  const natsOnly = targetsOf(clusterDir).flatMap((it) => (it.hasOrderer ? [] : it.name));
-  for (const name of names) if (!natsOnly.includes(name)) requireOrderer(clusterDir, name);
   if (address !== undefined && names.length > 1)
     throw usageError(
       '--machine applies to one orderer. Replace the others with separate commands.',
     );
+  const move = address && findSuccessor(clusterDir, names[0]!, address);
+  if (move) {
+    const { former, successor } = move;
+    if (backup !== undefined)
+      throw usageError(`${former.name} is retired, so it needs no backup. Omit --backup.`);
+    const failure = await moveNatsServer(former, successor, { overwrite }, context);
+    const orderers = [{ name: former.name, host: successor.host, key: null, channels: [] }];
+    return { orderers, failure, intact: names, installed: [] };
+  }
+  const natsOnly = targetsOf(clusterDir).flatMap((it) => (it.hasOrderer ? [] : it.name));
+  for (const name of names) if (!natsOnly.includes(name)) requireOrderer(clusterDir, name);
   if (address !== undefined) requireFreeHost(clusterDir, names[0]!, address);
   if (backup !== undefined) requireBackup(backup);
-  const machines = names.map((name) => ({ ...requireMachine(clusterDir, name), ...address }));
+  const machines = names
+    .map((name) => requireMachine(clusterDir, name))
+    .map((machine) => withAddress(clusterDir, machine, address ?? machine));
   const rollout = await Rollout.plan({ candidate: address && machines[0], overwrite }, context);
   const plans = names.map((name) => rollout.require(name));
-  await requireFormerHostsDown(plans, context);
-  const empty = machines.filter(
-    (_, at) => plans[at]!.target.hasOrderer && !plans[at]!.facts.hasSeed,
+  // Such an orderer has no channel to leave, and NATS may not run yet.
+  const isFirstDeployment = knownChannels(clusterDir).length === 0;
+  const installed = names.filter(
+    (name) => isFirstDeployment && !natsOnly.includes(name) && isUndeployed(clusterDir, name),
+  );
+  const deployed = plans.filter(({ target }) => !installed.includes(target.name));
+  await requireFormerHostsDown(deployed, context);
+  const empty = machines.filter(({ name }) =>
+    deployed.some(
+      ({ target, facts }) => target.name === name && target.hasOrderer && !facts.hasSeed,
+    ),
   );
   if (empty.length > 0) await administer(context, (session) => retire(empty, request, session));
   const intact = machines.filter((it) => !empty.includes(it) && it.returnsTo === undefined);
-  // The operator has moved the orderer's files to the new host.
+  // The operator has moved the orderer's files to the new host, or the orderer has none yet.
   for (const machine of intact) await withFileLock(clusterDir, () => record(clusterDir, machine));
   const recorded = names.map((name) => requireMachine(clusterDir, name));
   const report = await setUpAndJoin(recorded, request, context);
-  return { ...report, intact: intact.map(({ name }) => name) };
+  const kept = intact.map(({ name }) => name).filter((name) => !installed.includes(name));
+  return { ...report, intact: kept, installed };
 }
 
 function record(clusterDir: ClusterDirectory, machine: Machine): void {
@@ -259,7 +307,7 @@ async function setUpAndJoin(
   for (const machine of machines) {
     const { target, facts } = rollout.require(machine.name);
     if (backup !== undefined && target.hasOrderer && !facts.hasData)
-      await restoreOnMachine(machine, { backup, force: false }, context);
+      await restoreOnMachine(machine, { backup, force: false }, context).catch(adviseOnBackup);
   }
   await rollout.start();
   const orderers = machines.map(({ name, host, returnsTo = [] }): OrdererReport => {
@@ -283,6 +331,14 @@ async function setUpAndJoin(
   });
   await rollout.restart();
   return { orderers, failure: rollout.failure };
+}
+
+/** The machine reports the advice of `cairn orderer restore`, which has other flags. */
+function adviseOnBackup(error: unknown): never {
+  const { code, message } = describeFailure(error);
+  const cause = withoutAdviceOn('--force', message);
+  if (code !== 'DEPLOY_FAILED' || cause === message) throw error;
+  throw unavailable(code, `${cause} Repeat this command with another backup, or without --backup.`);
 }
 
 async function joinChannel(

@@ -2,6 +2,7 @@
  * Compares a machine with the cluster directory. The functions are pure, and a real run and
  * `--dry-run` share one plan.
  */
+import { adviseFlag } from './advice.ts';
 import { findCertificateFault } from './certificates.ts';
 import {
   findLocalEdits,
@@ -25,6 +26,7 @@ import { seedPathOf } from './signing-seed.ts';
 import { labelOf } from './ssh.ts';
 
 export interface PlanOptions {
+  /** Undefined if the command has no such flag. */
   readonly overwrite?: boolean | undefined;
   readonly restart?: boolean;
   readonly renewCertificates?: boolean;
@@ -142,7 +144,14 @@ export function planMachine(
     [
       ...seedProblems,
       ...certificate.problems,
-      ...(options.overwrite ? [] : findLocalEdits(target, facts, desired.files)),
+      ...(options.overwrite
+        ? []
+        : findLocalEdits(
+            target,
+            facts,
+            desired.files,
+            adviseFlag('--overwrite', options.overwrite),
+          )),
     ],
   ].filter(({ length }) => length > 0);
   const unresolved = facts.unresolvedHosts.map(

@@ -24,9 +24,10 @@ import {
 import { requireClusterFile } from '../directory/cluster-file.ts';
 import { publicKeyOfSeed, signingKeyOf } from '../directory/keys.ts';
 import { withFileLock } from '../directory/lock.ts';
-import { type Machine, requireMachines } from '../directory/machines-file.ts';
+import { isUndeployed, type Machine, requireMachines } from '../directory/machines-file.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
+import { adviseFlag } from './advice.ts';
 import { issueCertificate } from './certificates.ts';
 import { checkSettings } from './environment.ts';
 import { inspectMachine } from './inspect.ts';
@@ -47,6 +48,8 @@ export interface RolloutOptions extends PlanOptions {
   readonly allowDowntime?: boolean;
   /** A machine to plan for in place of the recorded one with its name. */
   readonly candidate?: Machine | undefined;
+  /** The name of a machine that is being retired, which the rollout leaves alone. */
+  readonly without?: string;
   /** Offline seeds, by the name of their orderer. */
   readonly seeds?: ReadonlyMap<string, string>;
 }
@@ -93,9 +96,9 @@ export class Rollout {
     const release = path === null ? null : await readPackage(path);
     // The lock also completes an interrupted write of a user list.
     const recorded = await withFileLock(clusterDir, () => targetsOf(clusterDir));
-    const targets = recorded.map((it) =>
-      it.name === candidate?.name ? { ...it, ...candidate } : it,
-    );
+    const targets = recorded
+      .filter(({ name }) => name !== options.without)
+      .map((it) => (it.name === candidate?.name ? { ...it, ...candidate } : it));
     // A new orderer has no files yet, so only its machine can be checked.
     if (candidate !== undefined && !recorded.some(({ name }) => name === candidate.name))
       targets.push({ ...candidate, hasOrderer: false });
@@ -230,6 +233,11 @@ export class Rollout {
         `${host} runs only NATS. If it is lost, run "cairn orderer replace ${name} --machine HOST".`,
       );
     }
+    for (const { name, host } of targetsOf(this.#context.clusterDir).filter(this.#isNeverReached)) {
+      lines.push(
+        `If ${host} is the wrong host, run "cairn orderer replace ${name} --machine HOST".`,
+      );
+    }
     if (lost.length > 0) {
       const replace = `cairn orderer replace ${lost.map(({ name }) => name).join(',')}`;
       lines.push(
@@ -241,7 +249,14 @@ export class Rollout {
   }
 
   readonly #isNatsOnlyLoss = ({ name, hasOrderer }: MachineTarget): boolean =>
-    !hasOrderer && !this.plans.some(({ target }) => target.name === name);
+    !hasOrderer && this.#isUnreachable(name);
+
+  readonly #isNeverReached = ({ name, hasOrderer }: MachineTarget): boolean =>
+    hasOrderer && this.#isUnreachable(name) && isUndeployed(this.#context.clusterDir, name);
+
+  #isUnreachable(name: string): boolean {
+    return this.failures.has(name) && !this.plans.some(({ target }) => target.name === name);
+  }
 
   async #restartOne(plan: MachinePlan, service: Service): Promise<void> {
     const { target } = plan;
@@ -251,7 +266,7 @@ export class Rollout {
       (other) => other !== plan && other.target.runsNats && !this.failures.has(other.target.name),
     );
     if (!allowDowntime) {
-      const alternative = ', and repeat this command. To accept an outage, add --allow-downtime';
+      const alternative = `, and repeat this command. To accept an outage, ${adviseFlag('--allow-downtime', allowDowntime)}`;
       // An orderer can be cut off while its NATS server restarts, so both need a quorum without it.
       await requireQuorumWithout(target.name, alternative, this.#context);
       // The orderers of other organizations have servers of their own.

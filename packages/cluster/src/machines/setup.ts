@@ -10,6 +10,7 @@ import { readClusterFile } from '../directory/cluster-file.ts';
 import { knownChannels } from '../directory/genesis.ts';
 import { withFileLock } from '../directory/lock.ts';
 import {
+  isUndeployed,
   type Machine,
   type MachineAddress,
   natsUrlOf,
@@ -24,11 +25,12 @@ import { type ClusterSpec, type InitReport, prepareCluster } from '../lifecycle/
 import { ensureAuthority } from './certificates.ts';
 import { setSharedVariables, sharedVariables, type Variables } from './environment.ts';
 import { AUTHORITY_PATH } from './layout.ts';
+import { isNatsListed, moveNatsAddress } from './nats-addresses.ts';
 import { ensurePrometheusFiles, writeTargets } from './prometheus.ts';
 import { targetsOf } from './rollout.ts';
 
 /** NATS needs no quorum, so three servers survive as many failures as five voters do. */
-const NATS_SERVERS = 3;
+export const NATS_SERVERS = 3;
 
 export interface MachinesSpec extends ClusterSpec {
   /** Undefined keeps the recorded machines. */
@@ -91,7 +93,7 @@ function assign(
   addresses: readonly MachineAddress[],
   recorded: readonly Machine[],
 ): Machine[] {
-  const { NATS_ROUTES: routes, CAIRN_NATS_SERVERS: servers } = sharedVariables(clusterDir);
+  const { NATS_ROUTES: routes } = sharedVariables(clusterDir);
   const isNamed = (address: MachineAddress, name: string) =>
     address.host === (recorded.find((it) => it.name === name)?.host ?? name);
   const rest = addresses.filter((address) => !names.some((name) => isNamed(address, name)));
@@ -99,12 +101,12 @@ function assign(
     const address = addresses.find((each) => isNamed(each, name)) ?? rest.shift()!;
     const present = recorded.find((each) => each.name === name);
     if (present === undefined) {
-      const isListed = (routes ?? servers)?.includes(`//${address.host}:`);
+      const isListed = isNatsListed(clusterDir, address.host);
       return { name, ...address, runsNats: isListed ?? addresses.indexOf(address) < NATS_SERVERS };
     }
     // A mistyped host can be corrected until the machine has been deployed.
-    if (present.host === address.host || !existsSync(clusterDir.package))
-      return { ...present, ...address };
+    const mayMove = !existsSync(clusterDir.package) || isUndeployed(clusterDir, name);
+    if (present.host === address.host || mayMove) return withAddress(clusterDir, present, address);
     throw clusterMismatch(
       `${name} is deployed on ${present.host}. To move it, run "cairn orderer replace ${name} --machine ${address.host}".`,
     );
@@ -115,6 +117,16 @@ function assign(
     );
   }
   return [...assigned, ...recorded.filter(({ name }) => !names.includes(name))];
+}
+
+/** A machine that was installed by hand may be in the routes only under its corrected host. */
+export function withAddress(
+  clusterDir: ClusterDirectory,
+  machine: Machine,
+  address: MachineAddress,
+): Machine {
+  const isListed = address.host !== machine.host && isNatsListed(clusterDir, address.host) === true;
+  return { ...machine, ...address, runsNats: machine.runsNats || isListed };
 }
 
 function writeDefaultSettings(clusterDir: ClusterDirectory, machines: readonly Machine[]): void {
@@ -133,15 +145,6 @@ function writeDefaultSettings(clusterDir: ClusterDirectory, machines: readonly M
     CAIRN_OPERATIONS_HOST: '0.0.0.0',
     CAIRN_HTTP_USERS_FILE: '/etc/cairn/http-users.json',
   });
-}
-
-/** Points the shared addresses at the new host of a NATS server. */
-export function moveNatsAddress(clusterDir: ClusterDirectory, from: string, to: string): void {
-  const present = sharedVariables(clusterDir);
-  const moved = ['NATS_ROUTES', 'CAIRN_NATS_SERVERS']
-    .filter((name) => from !== to && present[name]?.includes(`//${from}:`))
-    .map((name) => [name, present[name]!.replaceAll(`//${from}:`, `//${to}:`)]);
-  if (moved.length > 0) setSharedVariables(clusterDir, Object.fromEntries(moved));
 }
 
 interface HttpsCertificate {

@@ -1,6 +1,6 @@
 /** `cairn orderer add --machine` and `cairn orderer replace`. */
 
-import { parseMachineAddress } from '@cairn/cluster';
+import { natsUrlOf, parseMachineAddress } from '@cairn/cluster';
 import type { MachinesReport, OrdererReport } from '@cairn/cluster/machines';
 import { formatList, usageError } from '@cairn/toolkit';
 import type { CommandSession, Result } from '../../framework/command.ts';
@@ -58,7 +58,7 @@ export async function replaceOnMachines(list: string, input: Input, session: Com
   const report = await withMachines(input, session, ({ replaceMachines }, context) =>
     replaceMachines(names, { ...input, address }, context),
   );
-  const { orderers, intact } = report;
+  const { orderers, intact, installed } = report;
   const text = orderers.flatMap((orderer) => {
     const { name, host, key } = orderer;
     if (key === null) return `${tick} ${host} runs the NATS server of the retired ${name}.`;
@@ -66,5 +66,15 @@ export async function replaceOnMachines(list: string, input: Input, session: Com
     return `${tick} ${name} runs on ${host}, which has its key, so nothing was replaced.`;
   });
   const advice = `Earlier backups list the old key. Renew your offline seed with "${typedCommand(session.terminal, 'cairn deploy --offline-dir DIR')}", create a new backup, and copy the cluster directory.`;
-  return { ...resultOf(report, text), notes: intact.length < names.length ? [advice] : [] };
+  const finish = `To complete the installation, run "${typedCommand(session.terminal, 'cairn deploy --offline-dir DIR')}".`;
+  const notes = [
+    ...(installed.length > 0 ? [finish] : []),
+    ...(intact.length + installed.length < names.length ? [advice] : []),
+    ...orderers.flatMap(({ host, key }) =>
+      key === null && address !== undefined
+        ? `Give your applications the new address, ${natsUrlOf({ host })}.`
+        : [],
+    ),
+  ];
+  return { ...resultOf(report, text), notes };
 }

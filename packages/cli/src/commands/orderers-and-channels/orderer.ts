@@ -7,6 +7,7 @@
 import {
   findMachine,
   hasMachines,
+  organizationOf,
   prefixInEffect,
   requireAccess,
   requireClusterFile,
@@ -94,7 +95,8 @@ const schema = z.object({
   machine: text('Machine to set up over SSH, as HOST or USER@HOST', {
     valueName: 'HOST',
     descriptionByAction: {
-      replace: "New machine, as HOST or USER@HOST; default: the lost machine's host name",
+      replace:
+        "New machine, as HOST or USER@HOST; default: the lost machine's host name. For a retired orderer, any machine that is to take over its NATS server",
     },
   }),
   channels: option(names.optional(), 'With --machine: comma-separated channels to join', {
@@ -171,6 +173,12 @@ async function remove(input: Input, session: CommandSession): Promise<Result> {
   const lines = [`${tick} ${name} is no longer in the cluster.`, `  data  ${removed.kept}`];
   if (!isLocal(input, session.terminal))
     lines.push(`  ${describeUsersUpdate(session.clusterDir, session.terminal)}`);
+  if (machine?.runsNats && organizationOf(session.clusterDir) === null) {
+    const move = quotedCommand(session.terminal, `cairn orderer replace ${name} --machine HOST`);
+    lines.push(
+      `  ${machine.host} still runs a NATS server. Move it to another machine with ${move}.`,
+    );
+  }
   return { json: removed, text: lines };
 }
 

@@ -81,7 +81,10 @@ test.each([
 test('every unreachable machine is named, and the command line of ssh never varies', async () => {
   const { exitCode, out } = await run('deploy', '--json');
   expect(exitCode).toBe(4);
-  expect(JSON.parse(out).error.steps).toEqual(HOSTS.map((host) => expect.stringContaining(host)));
+  expect(JSON.parse(out).error.steps).toEqual([
+    ...HOSTS.map((host) => expect.stringContaining(host)),
+    ...HOSTS.map((_, at) => expect.stringContaining(`orderer replace orderer${at + 1} --machine`)),
+  ]);
   const calls = readFileSync(join(root, 'ssh.log'), 'utf8').trim().split('\n');
   expect(calls[0]).toContain('-- admin@a.invalid ');
   expect(new Set(calls.map((call) => call.replace(/ -- \S+/, ''))).size).toBe(1);
