@@ -18,7 +18,7 @@ test.skipIf(whyNoMachines() !== null)(
       machines.run('administrator', `ssh -o ConnectTimeout=2 ${user}@server '${command}'`);
 
     for (const [at, tarball] of tarballs.entries()) {
-      const install = `sudo npm install --global --prefix /opt/${at} /run/package/${basename(tarball)}`;
+      const install = `sudo npm install --global --globalconfig /usr/local/etc/npmrc --prefix /opt/${at} /run/package/${basename(tarball)}`;
       const { exitCode, output } = await ssh(
         'ubuntu',
         `${install} && /opt/${at}/bin/cairn --version`,

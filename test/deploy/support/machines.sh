@@ -78,6 +78,7 @@ format() {
 
   select_services
   create_users "$1"
+  configure_npm "$1"
   configure_ssh "$1"
 }
 
@@ -105,15 +106,22 @@ create_users() {
   usermod --prefix "$PWD" --password '*' --shell /bin/bash root
   echo 'ubuntu ALL=(ALL) NOPASSWD: ALL' >etc/sudoers.d/ubuntu
   for home in root home/ubuntu; do
-    mkdir -p $home/.ssh $home/.npm
+    mkdir -p $home/.ssh
     cp $room/id_ed25519.pub $home/.ssh/authorized_keys
-    # The option --prefix moves npm's global configuration, so each user needs these settings.
-    printf '%s\n' prefix=/usr/local "registry=$NPM_REGISTRY" offline=true audit=false fund=false \
-      update-notifier=false >$home/.npmrc
-    if [ -e "$NPM_CACHE/_cacache" ]; then cp -R "$NPM_CACHE/_cacache" $home/.npm; fi
   done
   if [ "$1" = administrator ]; then cp $room/id_ed25519 root/.ssh; fi
   chown -R "$(grep ^ubuntu: etc/passwd | cut -d : -f 3,4)" home/ubuntu
+}
+
+# The cache stands in for a mirror: an installation that ignores the global configuration fails.
+configure_npm() {
+  mkdir -p usr/local/etc var/cache/npm
+  printf '%s\n' prefix=/usr/local offline=true >root/.npmrc
+  printf '%s\n' "registry=$NPM_REGISTRY" cache=/var/cache/npm audit=false fund=false \
+    update-notifier=false >usr/local/etc/npmrc
+  if [ -e "$NPM_CACHE/_cacache" ]; then cp -R "$NPM_CACHE/_cacache" var/cache/npm; fi
+  # The administrator also installs old releases by hand, with --prefix.
+  if [ "$1" = administrator ]; then ln -s /var/cache/npm root/.npm; fi
 }
 
 configure_ssh() {

@@ -72,7 +72,9 @@ export async function installPackage(machine: Host, { path, prefix }: Package, o
   const [next, root] = [quote(`${prefix}.new`), quote(rootOf(`${prefix}.new`))];
   const script = `if [ ! -d ${quote(prefix)} ]; then
   rm -rf ${next}
-  output=$(npm install --global --prefix ${next} --no-audit --no-fund ${quote(tarball)} 2>&1) ||
+  # --prefix also moves the global configuration, which may name a mirror or a proxy.
+  config=$(npm config get globalconfig)
+  output=$(npm install --global --globalconfig "$config" --prefix ${next} --no-audit --no-fund ${quote(tarball)} 2>&1) ||
     fail "npm could not install the package: $(echo "$output" | grep -v 'log of this run' | head -n 4 | cut -c 1-200)
 Check its registry and the free space in /opt, and repeat this command."
   # An orderer needs the native database module, which npm does not load.
