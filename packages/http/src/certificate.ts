@@ -11,6 +11,8 @@ import { certificatesExpireMs } from '@cairn/transport';
 import { type Chain, type ChainDefect, findChainDefects } from './certificate-chain.ts';
 import { WatchedFile } from './watched-file.ts';
 
+export { findChainDefects };
+
 const REREAD_EVERY_MS = 10_000;
 
 export interface CertificateFiles {

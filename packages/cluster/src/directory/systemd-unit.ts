@@ -106,7 +106,13 @@ export function parseEnvironmentFile(text: string): [name: string, value: string
   return lines
     .map((line) => line.trim())
     .filter((line) => /^[A-Za-z_]\w*=/.test(line))
-    .map(parseAssignment);
+    .map((line) => {
+      const [name, value] = parseAssignment(line);
+      // A backslash is literal in single quotes, and escapes only four characters in double quotes.
+      const quote = /^\w+=\s*(["']?)/.exec(line)![1];
+      if (quote === "'") return [name, value];
+      return [name, value.replace(quote === '"' ? /\\(["\\`$])/g : /\\(.)/g, '$1')];
+    });
 }
 
 function parseAssignment(assignment: string): [string, string] {

@@ -14,6 +14,7 @@ import {
   unitOf,
 } from './layout.ts';
 import { INSTALL_LINK, type Package, rootOf } from './package.ts';
+import { type Preflight, parsePreflight, preflightCommands } from './preflight.ts';
 import { parseRevision, REVISION_PATH } from './revision.ts';
 import { parseReportedKey, reportKeyCommands, seedPathOf } from './signing-seed.ts';
 import { quote, RUN_DIRECTORY, runScript } from './ssh.ts';
@@ -61,10 +62,13 @@ export interface Facts {
   /** The restarts and reloads that an interrupted run still owes. */
   readonly pending: readonly Effect[];
   readonly files: ReadonlyMap<string, RemoteFile>;
+  readonly preflight: Preflight;
 }
 
 export interface Inspection {
-  readonly files: readonly Pick<ManagedFile, 'path' | 'isSettings'>[];
+  readonly files: readonly ManagedFile[];
+  /** The files that the orderer reads, and that a deployment does not supply. */
+  readonly operatorFiles: readonly string[];
   readonly release: Package | null;
   readonly dataPath: string;
   readonly natsHosts: readonly string[];
@@ -87,7 +91,7 @@ const EFFECTS: readonly Effect[] = ['nats', 'orderer', 'reload'];
 
 function scriptOf(
   target: MachineTarget,
-  { files, release, dataPath, natsHosts }: Inspection,
+  { files, operatorFiles, release, dataPath, natsHosts }: Inspection,
 ): string {
   const programs = ['node', 'npm', 'systemd-sysusers'];
   if (target.runsNats) programs.push('nats-server', 'openssl');
@@ -128,7 +132,7 @@ openssl pkey -in ${TLS_KEY_PATH} -pubout </dev/null | report tls-key
 cat ${INSTALL_LINK}/packages/cli/package.json | report manifest
 readlink ${INSTALL_LINK} | report selected
 ${reportKeyCommands(target.name)}${[...unitLines, ...fileLines].join('\n')}
-`;
+${preflightCommands(target, files, operatorFiles)}`;
 }
 
 const wordsIn = (text: string): string[] => text.match(/\S+/g) ?? [];
@@ -199,5 +203,6 @@ export async function inspectMachine(
     advertisedHosts: parseAdvertisedHosts(reported('nats-variables')),
     pending: EFFECTS.filter((effect) => present.includes(effect)),
     files: new Map(entries),
+    preflight: parsePreflight(reported),
   };
 }

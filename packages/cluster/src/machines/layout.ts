@@ -12,7 +12,6 @@ import type { Machine } from '../directory/machines-file.ts';
 import { settingOf } from '../directory/orderer-file.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
-import { readHttpAccess, readHttpUsers } from '../directory/user-lists.ts';
 import { formatVariables, readEnvironmentText, variablesIn, variablesOf } from './environment.ts';
 import type { Package } from './package.ts';
 import { type FileAttributes, PRIVATE, PUBLIC } from './transfer.ts';
@@ -63,6 +62,12 @@ const settings = (path: string, content: string | null, ...effects: Effect[]): M
   isSettings: true,
 });
 
+/** systemd reads these files as root, and they can hold a password. */
+const environmentFile = (...args: Parameters<typeof settings>): ManagedFile => ({
+  ...settings(...args),
+  ...PRIVATE,
+});
+
 /** `hostname` is the machine's own name, which can differ from the host that others use. */
 export function filesOf(
   clusterDir: ClusterDirectory,
@@ -80,18 +85,21 @@ export function filesOf(
     effects,
     isSettings: false,
   });
-  const copyIfPresent = (...args: Parameters<typeof copy>) =>
-    existsSync(args[0]) ? [copy(...args)] : [];
+  // NATS cannot read a file that has a byte order mark.
+  const copyForNats = (local: string, effect: Effect): ManagedFile => ({
+    ...copy(local, PUBLIC, effect),
+    content: readTextOrFail(local),
+  });
   const environment = environmentOf(clusterDir, target, hostname);
   const files = [
-    settings(SHARED_ENVIRONMENT, environment, 'nats', 'orderer'),
-    ...copyIfPresent(clusterDir.authority, PUBLIC, 'nats'),
+    environmentFile(SHARED_ENVIRONMENT, environment, 'nats', 'orderer'),
+    ...(existsSync(clusterDir.authority) ? [copyForNats(clusterDir.authority, 'nats')] : []),
   ];
-  if (runsNats) files.push(copy(clusterDir.natsUsers, PUBLIC, 'reload'));
+  if (runsNats) files.push(copyForNats(clusterDir.natsUsers, 'reload'));
   // A reload would keep the routes of a removed organization open.
   if (runsNats && isOrganization) {
     const routes = [clusterDir.natsRoutes, clusterDir.natsRouteAuthorities];
-    files.push(...routes.map((path) => copy(path, PUBLIC, 'nats')));
+    files.push(...routes.map((path) => copyForNats(path, 'nats')));
   }
   if (runsNats && release !== null) {
     const { natsTlsConfiguration: own } = clusterDir;
@@ -113,25 +121,22 @@ export function filesOf(
     files.unshift(settings(SYSUSERS_PATH, release.files['systemd/sysusers.conf']));
     files.push(settings('/etc/systemd/system/cairn@.service', unit, 'orderer'));
   }
-  // A damaged list would close the REST API on every machine at once.
-  readHttpUsers(clusterDir);
-  readHttpAccess(clusterDir);
   const [config, own] = [clusterDir.ordererFile(name), clusterDir.ordererEnvironment(name)];
   const pins = readdirSync(dirname(config))
     .filter((file) => file.startsWith(`${name}.`) && file.endsWith('.genesis'))
     .map((file) => join(dirname(config), file));
-  const { httpAccess } = clusterDir;
+  const { httpAccess, httpsCertificate } = clusterDir;
   return [
     ...files,
     copy(clusterDir.loginSeed(name), PRIVATE, 'orderer'),
     ...pins.map((path) => copy(path, PUBLIC)),
-    ...copyIfPresent(clusterDir.httpsCertificate, ORDERER_ONLY),
+    ...(existsSync(httpsCertificate) ? [copy(httpsCertificate, ORDERER_ONLY)] : []),
     // The access file comes first, so that a token that moves there is always in one of the files.
     existsSync(httpAccess)
       ? copy(httpAccess, ORDERER_ONLY)
       : { ...settings(pathOf(httpAccess), null), isSettings: false },
     copy(clusterDir.httpUsers, ORDERER_ONLY),
-    settings(pathOf(own), readEnvironmentText(own), 'orderer'),
+    environmentFile(pathOf(own), readEnvironmentText(own), 'orderer'),
     settings(configPathOf(name), readTextOrFail(config), 'orderer'),
   ];
 }

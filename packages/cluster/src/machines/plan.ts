@@ -21,6 +21,7 @@ import {
   unitOf,
 } from './layout.ts';
 import type { Package } from './package.ts';
+import { findStartProblems } from './preflight.ts';
 import { effectsOfChange, stamp } from './settings-files.ts';
 import { seedPathOf } from './signing-seed.ts';
 import { labelOf } from './ssh.ts';
@@ -144,6 +145,7 @@ export function planMachine(
     [
       ...seedProblems,
       ...certificate.problems,
+      ...findStartProblems(target, facts.preflight, desired.files, isLost),
       ...(options.overwrite
         ? []
         : findLocalEdits(

@@ -29,7 +29,6 @@ import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { adviseFlag } from './advice.ts';
 import { issueCertificate } from './certificates.ts';
-import { checkSettings } from './environment.ts';
 import { inspectMachine } from './inspect.ts';
 import { dataPathOf, filesOf, type MachineTarget, type Service, unitOf } from './layout.ts';
 import { canRunTogether, installPackage, type Package, readPackage } from './package.ts';
@@ -37,6 +36,7 @@ import { type MachinePlan, type PlanOptions, planMachine } from './plan.ts';
 import { writeAlertRules, writeTargets } from './prometheus.ts';
 import { type DeployContext, requireQuorumWithout } from './quorum.ts';
 import { advanceRevision, readRevision } from './revision.ts';
+import { checkServiceFiles, findAuthorityKeyProblems, operatorFilesOf } from './service-files.ts';
 import { restartService, startService, waitForService } from './services.ts';
 import { parseReportedKey } from './signing-seed.ts';
 import { labelOf, runScript } from './ssh.ts';
@@ -105,7 +105,8 @@ export class Rollout {
     const natsHosts = targets.filter(({ runsNats }) => runsNats).map(({ host }) => host);
     const [plans, failures] = [[] as MachinePlan[], new Map<string, unknown>()];
     const rejections: string[] = [];
-    for (const { name } of recorded.filter((it) => it.hasOrderer)) checkSettings(clusterDir, name);
+    const remaining = recorded.filter(({ name }) => name !== options.without);
+    for (const each of checkServiceFiles(clusterDir, remaining, release)) observer.onWarning(each);
     for (const target of targets) {
       observer.onProgress(`${target.name}: checking ${target.host}`);
       try {
@@ -122,6 +123,9 @@ export class Rollout {
       ...findAliases(plans),
       ...plans.flatMap((it) => it.problems),
       ...findSkippedReleases(plans, release),
+      ...(plans.some((it) => it.certificateReason !== null)
+        ? findAuthorityKeyProblems(clusterDir)
+        : []),
     ];
     if (problems.length > 0) {
       const unreachable = [...failures.values()].map((error) => describeFailure(error).message);
@@ -327,7 +331,9 @@ async function planTarget(
   { clusterDir, observer }: DeployContext,
 ): Promise<MachinePlan> {
   const { name, host } = target;
-  const inspection = { files: filesOf(clusterDir, target, release, host), release, natsHosts };
+  const files = filesOf(clusterDir, target, release, host);
+  const operatorFiles = operatorFilesOf(clusterDir, target, files);
+  const inspection = { files, operatorFiles, release, natsHosts };
   const dataPath = dataPathOf(clusterDir, name);
   const facts = await inspectMachine(target, { ...inspection, dataPath }, observer.signal);
   const local = clusterDir.signingSeed(name);

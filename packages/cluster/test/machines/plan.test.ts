@@ -16,6 +16,7 @@ import {
   type PlanOptions,
   planMachine,
 } from '../../src/machines/plan.ts';
+import { parsePreflight } from '../../src/machines/preflight.ts';
 import { stamp } from '../../src/machines/settings-files.ts';
 import { PRIVATE, PUBLIC } from '../../src/machines/transfer.ts';
 
@@ -82,6 +83,7 @@ const deployed: Facts = {
   advertisedHosts: [],
   pending: [],
   files: filesWith(stamp(ENVIRONMENT)),
+  preflight: parsePreflight(() => ''),
 };
 const empty: Partial<Facts> = {
   ...{ residents: [], hasSeed: false, signingKey: null, hasData: false, authorities: '' },
