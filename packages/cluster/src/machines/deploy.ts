@@ -19,6 +19,7 @@ import { REMOTE_CLI } from './package.ts';
 import { describePlan } from './plan.ts';
 import { type DeployContext, waitForVotes } from './quorum.ts';
 import { Rollout, type RolloutOptions, targetsOf } from './rollout.ts';
+import { findMissingPartnerRoutes } from './routes.ts';
 import { quote, runScript } from './ssh.ts';
 
 export interface DeployOptions extends RolloutOptions {
@@ -60,17 +61,19 @@ export async function deploy(
   await rollout.prepare();
   await rollout.start();
   await rollout.restart();
-  await rollout.requireRoutes();
+  await rollout.confirm();
   if (rollout.failure !== null) return { ...report, failure: rollout.failure };
+  // Only the other organizations can complete these routes, so the remaining work does not wait.
+  const unrouted = await findMissingPartnerRoutes(rollout.servers, context);
   const channels = defined.length === 0 ? [] : await createChannels(defined, context);
   // The checks that follow would otherwise report an election or a catch-up as a problem.
   const started = rollout.plans.filter(
-    (it) => channels.length > 0 || it.starts.includes('orderer'),
+    (it) => unrouted === null && (channels.length > 0 || it.starts.includes('orderer')),
   );
   for (const { target } of started.filter((it) => it.target.hasOrderer))
     await waitForVotes(target, context);
   const offlineSeeds = offlineDir === undefined ? [] : await storeOfflineSeeds(offlineDir, context);
-  const failure = await findUnlistedServers(rollout.plans, clusterDir);
+  const failure = unrouted ?? (await findUnlistedServers(rollout.plans, clusterDir));
   return { machines, channels, offlineSeeds, failure };
 }
 

@@ -78,14 +78,21 @@ export const markerOf = (effect: Effect): string => `${RUN_DIRECTORY}/pending-${
 
 export const NATS_MONITOR_URL = 'http://127.0.0.1:8222';
 
-/** Unlike `fetch`, this program never uses a proxy. */
-const HTTP_GET = `require('node:http').get(process.argv[1], { timeout: 5000 }, (response) => {
+/** Equal only on the same machine. */
+export const INSTANCE_COMMAND =
+  '{ uname -n; cat /etc/machine-id /proc/sys/kernel/random/boot_id; }';
+
+/** Unlike `fetch`, this program never uses a proxy. It sends no secret, so any certificate will do. */
+const HTTP_GET = `const url = process.argv[1];
+require('node:' + url.split(':')[0]).get(url, { timeout: 5000, rejectUnauthorized: false }, (response) => {
   console.log(response.statusCode);
   response.pipe(process.stdout);
 }).on('timeout', () => process.exit()).on('error', () => {})`;
 
 /** Returns a command that prints the status code on one line, and then the body. */
 export const httpGetCommand = (url: string): string => `node -e ${quote(HTTP_GET)} ${quote(url)}`;
+
+const NATS_USERS_PATH = '/etc/cairn/nats/users.conf';
 
 const EFFECTS: readonly Effect[] = ['nats', 'orderer', 'reload'];
 
@@ -116,7 +123,7 @@ function scriptOf(
     unitLines.push(`${httpGetCommand(`${NATS_MONITOR_URL}/varz`)} | report nats-variables`);
   return `exec 2>/dev/null
 uname -n | report hostname
-{ uname -n; cat /etc/machine-id /proc/sys/kernel/random/boot_id; } | report instance
+${INSTANCE_COMMAND} | report instance
 cat ${REVISION_PATH} | report revision
 for program in ${programs.join(' ')}; do command -v $program >/dev/null || echo $program; done | report missing
 node --version | report node
@@ -128,6 +135,7 @@ ls -d /etc/cairn/keys/*.signing.nk /var/lib/cairn/*/data.mdb | report residents
     .join(' ')} } | report present
 cat ${AUTHORITY_PATH} | report authorities
 cat ${CERTIFICATE_PATH} | report certificate
+stat -L -c %Y ${NATS_USERS_PATH} | report nats-users-time
 openssl pkey -in ${TLS_KEY_PATH} -pubout </dev/null | report tls-key
 cat ${INSTALL_LINK}/packages/cli/package.json | report manifest
 readlink ${INSTALL_LINK} | report selected
@@ -159,6 +167,14 @@ function parseAdvertisedHosts(response: string): string[] {
   return (variables?.connect_urls ?? []).flatMap((url) => /^([\w.-]+):\d+$/.exec(url)?.[1] ?? []);
 }
 
+const loadTimeSchema = z.object({ config_load_time: z.string() });
+
+/** Release 0.14 removed its marker even if the server rejected the reload. */
+export function isReloadOverdue(response: string, usersChangedAtS: string): boolean {
+  const variables = loadTimeSchema.safeParse(parseJson(response.replace(/^.*\n/, ''))).data;
+  return Date.parse(variables?.config_load_time ?? '') < 1000 * Number(usersChangedAtS);
+}
+
 const versionSchema = z.object({ version: z.string().regex(/^[\w.+-]{1,80}$/) });
 
 export async function inspectMachine(
@@ -169,6 +185,8 @@ export async function inspectMachine(
   const { files, release } = inspection;
   const reported = await runScript(target, scriptOf(target, inspection), { signal });
   const present = wordsIn(reported('present'));
+  if (isReloadOverdue(reported('nats-variables'), reported('nats-users-time')))
+    present.push('reload');
   const entries = files.flatMap(({ path }, at): [string, RemoteFile][] => {
     const [digest, , mode = '', group = ''] = wordsIn(reported(`file-${at}`));
     return digest === undefined

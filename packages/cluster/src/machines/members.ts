@@ -46,7 +46,8 @@ import { withoutAdviceOn } from './advice.ts';
 import { requireFormerHostsDown } from './former-hosts.ts';
 import { moveNatsServer } from './move-nats.ts';
 import { moveNatsAddress } from './nats-addresses.ts';
-import type { DeployContext } from './quorum.ts';
+import { requireOldOrdererDown } from './old-orderer.ts';
+import { type DeployContext, waitForPossibleVotes } from './quorum.ts';
 import { requireBackup, restoreOnMachine } from './restore.ts';
 import { Rollout, targetsOf } from './rollout.ts';
 import { withAddress } from './setup.ts';
@@ -205,6 +206,7 @@ export async function replaceMachines(
   );
   const deployed = plans.filter(({ target }) => !installed.includes(target.name));
   await requireFormerHostsDown(deployed, context);
+  for (const plan of deployed) await requireOldOrdererDown(plan, context);
   const empty = machines.filter(({ name }) =>
     deployed.some(
       ({ target, facts }) => target.name === name && target.hasOrderer && !facts.hasSeed,
@@ -329,7 +331,13 @@ async function setUpAndJoin(
   await withFileLock(clusterDir, () => {
     for (const { returnsTo: _, ...machine } of machines) saveMachine(clusterDir, machine);
   });
+  // Joining has waited for the others. An orderer that has moved with its files joins nothing.
+  for (const { name } of orderers.filter((it) => it.key !== null && it.channels.length === 0)) {
+    const { target, facts, starts } = rollout.require(name);
+    if (facts.hasSeed && starts.includes('orderer')) await waitForPossibleVotes(target, context);
+  }
   await rollout.restart();
+  await rollout.confirm();
   return { orderers, failure: rollout.failure };
 }
 

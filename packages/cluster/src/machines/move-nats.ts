@@ -30,7 +30,7 @@ import { addNatsAddress, moveNatsAddress } from './nats-addresses.ts';
 import type { PlanOptions } from './plan.ts';
 import type { DeployContext } from './quorum.ts';
 import { Rollout, targetsOf } from './rollout.ts';
-import { waitForService } from './services.ts';
+import { requireRoutes } from './routes.ts';
 import { NATS_SERVERS } from './setup.ts';
 import { runScript } from './ssh.ts';
 
@@ -56,7 +56,9 @@ export async function moveNatsServer(
       const rollout = await Rollout.plan(options, context);
       await rollout.prepare();
       await rollout.start();
-      await waitForService(rollout.require(successor.name).target, 'nats', 'ready', context);
+      const { target } = rollout.require(successor.name);
+      const { servers } = rollout;
+      await requireRoutes(target, servers.length > 1 ? servers : [target, former], context);
     }
     if (state !== 'absent') {
       observer.onProgress(`${former.name}: stopping nats-server on ${former.host}`);
@@ -72,7 +74,7 @@ export async function moveNatsServer(
   await rollout.prepare();
   await rollout.start();
   await rollout.restart();
-  await rollout.requireRoutes();
+  await rollout.confirm();
   // Until then, the command can be repeated with the same name.
   if (rollout.failure !== null) return rollout.failure;
   await withFileLock(clusterDir, () => {

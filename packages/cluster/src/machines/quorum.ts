@@ -57,13 +57,24 @@ export async function requireQuorumWithout(
 /** How long an orderer may gain neither a block nor a vote. */
 const CATCH_UP_STALL_MS = 60_000;
 
-/** An empty orderer does not know its channels yet, so its readiness does not show that it votes. */
-export async function waitForVotes(machine: Machine, context: DeployContext): Promise<void> {
+/**
+ * An empty orderer does not know its channels yet, so its readiness does not show that it votes.
+ * The channels in `except` are not waited for.
+ */
+export async function waitForVotes(
+  machine: Machine,
+  context: DeployContext,
+  except: readonly string[] = [],
+): Promise<void> {
   const { name } = machine;
   let latest = null as ReturnType<typeof catchUpProgress>;
   const votes = async () => {
-    await waitForService(machine, 'orderer', 'ready', context);
-    latest = catchUpProgress(await context.asAdministrator(surveyAllChannels), name);
+    await waitForService(machine, 'orderer', except.length === 0 ? 'ready' : 'started', context);
+    const surveys = await context.asAdministrator(surveyAllChannels);
+    latest = catchUpProgress(
+      surveys.filter(({ channel }) => !except.includes(channel)),
+      name,
+    );
     return latest === null || latest.lacking.length === 0 || null;
   };
   const { signal } = context.observer;
@@ -74,4 +85,20 @@ export async function waitForVotes(machine: Machine, context: DeployContext): Pr
     'INCOMPLETE',
     `${name} is running, but has not caught up (${lacking}). Run "cairn status" for the cause.`,
   );
+}
+
+/** Waits until the orderer votes wherever a leader can admit it. Returns its other channels. */
+export async function waitForPossibleVotes(machine: Machine, context: DeployContext) {
+  const { asAdministrator, observer } = context;
+  let leaderless: string[] = [];
+  const haveLeaders = async () => {
+    leaderless = (await asAdministrator(surveyAllChannels))
+      .map(channelStatus)
+      .filter((it) => it.leader === null && it.members.some(({ name }) => name === machine.name))
+      .map(({ channel }) => channel);
+    return leaderless.length === 0 || null;
+  };
+  await until(SETTLE_MS, haveLeaders, { everyMs: 500, signal: observer.signal });
+  await waitForVotes(machine, context, leaderless);
+  return leaderless;
 }

@@ -12,7 +12,7 @@ import { findQuorumRisk, surveyAllChannels } from '../lifecycle/survey.ts';
 import { dataPathOf, digestOf, unitOf } from './layout.ts';
 import { readOfflineSeeds, requireOfflineDirectory } from './offline-seeds.ts';
 import { REMOTE_CLI } from './package.ts';
-import type { DeployContext } from './quorum.ts';
+import { type DeployContext, waitForPossibleVotes } from './quorum.ts';
 import { Rollout } from './rollout.ts';
 import { startService, waitForService } from './services.ts';
 import { type Host, labelOf, lastLinesOf, quote, RUN_DIRECTORY, runScript } from './ssh.ts';
@@ -98,7 +98,7 @@ async function findSeed(name: string, backup: string, directory: string): Promis
   );
 }
 
-/** Sets up the orderer's machine if it is empty, restores the backup, and starts the orderer. */
+/** Sets up the orderer's machine if it is empty, restores the backup, and waits until the orderer votes. */
 export async function restoreOrderer(
   name: string,
   request: RestoreRequest,
@@ -146,7 +146,9 @@ export async function restoreOrderer(
   rollout.require(name);
   await startService(machine, 'orderer', context);
   await waitForService(machine, 'orderer', 'started', context);
+  observer.onProgress(`${name}: catching up`);
+  const leaderless = await waitForPossibleVotes(machine, context);
   await runScript(machine, `rm -f ${RESTORED_MARKER}`, observer);
   const lost = rollout.plans.filter((plan) => plan.isLost).map(({ target }) => target.name);
-  return { data: dataPathOf(clusterDir, name), host: machine.host, lost };
+  return { data: dataPathOf(clusterDir, name), host: machine.host, lost, leaderless };
 }

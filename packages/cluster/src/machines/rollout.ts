@@ -5,6 +5,7 @@
  *   prepare   Installs the package, and writes the files that disturb no running service.
  *   start     Starts the services that are not running.
  *   restart   Updates one machine at a time, if every channel keeps its quorum without it.
+ *   confirm   Checks the routes, and that the orderers enforce their list of REST users.
  *
  * Each run derives its work from the machines, so a repeated run continues an interrupted one. A
  * machine records a restart that it owes before it receives the files that need the restart.
@@ -35,7 +36,9 @@ import { canRunTogether, installPackage, type Package, readPackage } from './pac
 import { type MachinePlan, type PlanOptions, planMachine } from './plan.ts';
 import { writeAlertRules, writeTargets } from './prometheus.ts';
 import { type DeployContext, requireQuorumWithout } from './quorum.ts';
+import { requireRestUsers } from './rest-users.ts';
 import { advanceRevision, readRevision } from './revision.ts';
+import { requireRoutes, requireWorkingRoutes, waitForRoutes } from './routes.ts';
 import { checkServiceFiles, findAuthorityKeyProblems, operatorFilesOf } from './service-files.ts';
 import { restartService, startService, waitForService } from './services.ts';
 import { parseReportedKey } from './signing-seed.ts';
@@ -206,17 +209,24 @@ export class Rollout {
     }
   }
 
-  /**
-   * Checks the routes once all servers run with their new settings. A first start, or a restart that
-   * accepts downtime, does not wait for them. An organization may not have its routes yet.
-   */
-  async requireRoutes(): Promise<void> {
-    const servers = this.plans.filter(({ target }) => target.runsNats);
-    const isOrganization = organizationOf(this.#context.clusterDir) !== null;
-    if (this.failures.size > 0 || servers.length < 2 || isOrganization) return;
-    await this.#onEach(async ({ target }) => {
-      if (target.runsNats) await waitForService(target, 'nats', 'ready', this.#context);
-    });
+  /** A first start, or a restart that accepts downtime, has not waited for its routes. */
+  async confirm(): Promise<void> {
+    if (this.failures.size > 0) return;
+    const { servers } = this;
+    const [unrouted] = await Promise.all([
+      waitForRoutes(servers, servers, this.#context),
+      this.#onEach(async ({ target, isLost }) => {
+        if (target.hasOrderer && !isLost) await requireRestUsers(target, this.#context);
+      }),
+    ]);
+    for (const [name, error] of unrouted) this.failures.set(name, error);
+  }
+
+  /** The machines that run NATS, and have not dropped out. */
+  get servers(): MachineTarget[] {
+    return this.plans
+      .map(({ target }) => target)
+      .filter(({ name, runsNats }) => runsNats && !this.failures.has(name));
   }
 
   /** Returns one error that names every machine that does not match the cluster directory, or null. */
@@ -266,9 +276,8 @@ export class Rollout {
     const { target } = plan;
     const { clusterDir, observer } = this.#context;
     const { allowDowntime } = this.#options;
-    const hasOtherServer = this.plans.some(
-      (other) => other !== plan && other.target.runsNats && !this.failures.has(other.target.name),
-    );
+    const { servers } = this;
+    const hasOtherServer = servers.some((other) => other !== target);
     if (!allowDowntime) {
       const alternative = `, and repeat this command. To accept an outage, ${adviseFlag('--allow-downtime', allowDowntime)}`;
       // An orderer can be cut off while its NATS server restarts, so both need a quorum without it.
@@ -278,11 +287,25 @@ export class Rollout {
         throw rejected(
           `${labelOf(target)} has the only running NATS server. Start another${alternative}.`,
         );
+      const override = adviseFlag('--allow-downtime', allowDowntime);
+      if (service === 'nats')
+        await requireWorkingRoutes(plan, this.#unsettledHosts, override, this.#context);
     }
     if (!this.#written.has(target.name)) await this.#write(plan, true);
     observer.onProgress(`${target.name}: restarting ${unitOf(target, service)}`);
-    const mayStayAlone = allowDowntime || (service === 'nats' && !hasOtherServer);
-    await restartService(target, service, mayStayAlone ? 'started' : 'ready', this.#context);
+    const confirm = async () => {
+      await waitForService(target, service, allowDowntime ? 'started' : 'ready', this.#context);
+      if (service === 'nats' && !allowDowntime) await requireRoutes(target, servers, this.#context);
+    };
+    await restartService(target, service, confirm, this.#context);
+  }
+
+  /** The hosts whose NATS server cannot be expected to accept a route yet. */
+  get #unsettledHosts(): string[] {
+    const isSettled = (name: string) =>
+      !this.failures.has(name) &&
+      (this.#written.has(name) || this.require(name).certificateReason === null);
+    return targetsOf(this.#context.clusterDir).flatMap((it) => (isSettled(it.name) ? [] : it.host));
   }
 
   async #onEach(work: (plan: MachinePlan) => Promise<void>): Promise<void> {

@@ -3,6 +3,7 @@ import { markerOf } from './inspect.ts';
 import { SYSUSERS_PATH } from './layout.ts';
 import { selectPackageCommands } from './package.ts';
 import type { MachinePlan } from './plan.ts';
+import { reloadCommands } from './reload.ts';
 import { REVISION_PATH } from './revision.ts';
 import {
   generateSeedCommands,
@@ -47,7 +48,6 @@ export function writeScript(
   const hasUnits = files.some(({ path }) => path.endsWith('.service'));
   if (hasUnits || facts.pending.length > 0 || plan.starts.length > 0)
     lines.push('systemctl daemon-reload');
-  if (effects.includes('reload'))
-    lines.push(`systemctl reload nats-server; rm ${markerOf('reload')}`);
+  if (effects.includes('reload')) lines.push(reloadCommands(plan.effects.includes('nats')));
   return `${lines.join('\n')}\n`;
 }

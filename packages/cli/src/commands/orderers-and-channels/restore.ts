@@ -16,7 +16,7 @@ import {
   restoreData,
   StoreError,
 } from '@cairn/store';
-import { rejected, usageError } from '@cairn/toolkit';
+import { formatList, rejected, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
 import { defaultMachinesInput, withMachines } from '../../framework/machines.ts';
@@ -54,6 +54,8 @@ const restoreSchema = z.object({
 
 type Input = z.output<typeof restoreSchema>;
 
+const CHANNELS_NAMED_MAX = 5;
+
 /** The machine's own CLI checks the backup, and its warnings are passed on. */
 async function restoreOnMachine(
   name: string,
@@ -67,16 +69,23 @@ async function restoreOnMachine(
     session,
     ({ restoreOrderer }, context) => restoreOrderer(name, input, context),
   );
-  const { host, lost } = restored;
+  const { host, lost, leaderless } = restored;
+  const state =
+    leaderless.length === 0
+      ? '  It has caught up with the other members, and votes in every channel in which it is a voter.'
+      : `  It cannot vote in ${formatList(leaderless, CHANNELS_NAMED_MAX)} until a leader readmits it.`;
+  const withoutLeader = `  Start the members that are down. If a majority is permanently lost, run "${typedCommand(terminal, 'cairn recover --all')}".`;
   const next =
     lost.length === 0
-      ? ['  It fetches newer blocks from the other members and then regains its vote.']
+      ? leaderless.length === 0
+        ? []
+        : [withoutLeader]
       : [
           `  ${lost.join(', ')} lost all data. If no other orderer has any, continue with:`,
           `    ${typedCommand(terminal, 'cairn recover --all')}`,
           `    ${typedCommand(terminal, `cairn orderer replace ${lost.join(',')}`)}`,
         ];
-  const text = [`${tick} Restored the backup on ${host}, and started ${name}.`, ...next];
+  const text = [`${tick} Restored the backup on ${host}, and started ${name}.`, state, ...next];
   return { json: { ...restored, from: input.backup }, text };
 }
 
