@@ -1,7 +1,7 @@
 # Prometheus configuration for a Cairn cluster. `npm run watch` uses it for the local cluster, with
 # 2 s intervals. Elsewhere, list your orderers in targets/ and start Prometheus in this directory:
 #
-#   prometheus --config.file=prometheus.yml
+#   prometheus --config.file=prometheus.yml --storage.tsdb.path=data
 #
 # Dashboards and alerts expect `instance` to be the orderer's name. Use one `job` per cluster, and
 # include "cairn" in its name so that CairnOrdererDown can find its targets.
