@@ -40,8 +40,24 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     const hide =
       'for each in $(which -a nats-server | xargs realpath -s); do mv $each $each.off || :; done';
     await deployment.run('ledger2', hide);
-    await expectFailure(deploy!, 1, /No machine was changed.*ledger2\) needs nats-server/s);
+    await deployment.run(
+      'ledger3',
+      `systemd-run --unit nats nats-server
+      rm -f /usr/bin/node; mkdir .nvm; cp /run/nodejs/bin/node .nvm; ln -sf $PWD/.nvm/node /usr/local/bin`,
+    );
+    await until('the other server listens', async () =>
+      (await deployment.run('ledger3', 'ss --listening --tcp --numeric')).includes(':4222'),
+    );
+    await expectFailure(
+      deploy!,
+      1,
+      /No machine was changed.*ledger2\) needs nats-server.*\.nvm\/node, which its service cannot run.*disable --now nats\.service/s,
+    );
     await deployment.run('ledger1', '[ ! -e /etc/cairn ] && [ ! -e /opt/cairn-releases ]');
+    await deployment.run(
+      'ledger3',
+      'systemctl stop nats; rm -r .nvm; ln -sf /run/nodejs/bin/node /usr/local/bin',
+    );
     await deployment.machines.replace('ledger2');
     const preview = await administer(`${deploy} --dry-run`);
     expect(preview).toMatch(/orderer3 \(ledger3\):.*generate a signing key.*mychannel would be/s);
@@ -130,11 +146,25 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
   test('the REST API gets HTTPS, a token and an access log', secureRestApi);
 
+  test('a file that a service would reject reaches no machine', async () => {
+    await install();
+    const checksums = () => deployment.run('ledger1', 'find /etc/cairn -type f | xargs sha256sum');
+    const before = await checksums();
+    await administer(`cp -a cluster damaged; echo '<<<<<<< HEAD' >>damaged/nats/users.conf
+      echo CAIRN_HTTP_USERS_FILE=/typo >>damaged/cairn.env`);
+    await expectFailure(
+      'cairn deploy --dir damaged',
+      1,
+      /No machine was changed.*refer to \/typo.* \/etc\/cairn\/nats\/users\.conf:\d+/s,
+    );
+    expect(await checksums()).toBe(before);
+  });
+
   test('a bad setting stops one orderer, and reaches no other machine', async () => {
     await install();
     await during('mistake', async () => {
       await administer(
-        'cp cluster/cairn.env good.env; echo CAIRN_HTTP_USERS_FILE=/typo >>cluster/cairn.env',
+        'cp cluster/cairn.env good.env; echo CAIRN_HTTP_ACCESS_LOG_FILE=/typo/log >>cluster/cairn.env',
       );
       for (let run = 0; run < 2; run++)
         await expectFailure('cairn deploy', 4, /cairn@orderer1 has stopped.*typo/);
