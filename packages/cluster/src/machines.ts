@@ -1,4 +1,5 @@
 /** The entry point for deployments on machines. It is separate from the index because it loads LMDB. */
+export { claimCluster } from './machines/claim.ts';
 export * from './machines/control.ts';
 export * from './machines/deploy.ts';
 export { findUnlistedAddresses, SHUTDOWN_ADVICE } from './machines/former-hosts.ts';

@@ -40,9 +40,11 @@ export function clusterDirectoryAt(path: string) {
     /** The operator provides these two files for the routes between organizations. */
     natsCertificate: inside('tls', 'nats.pem'),
     natsKey: inside('tls', 'nats.key'),
-    /** Lists the machines of a deployment. The next seven paths belong to a deployment too. */
+    /** Lists the machines of a deployment. The next eight paths belong to a deployment too. */
     machinesFile: inside('machines.json'),
     revision: inside('revision'),
+    /** Lists the deployments that were made from this directory, or before it was copied. */
+    deployments: inside('deployments'),
     /** A copy of the package that the machines run. */
     package: inside('package.tgz'),
     sharedEnvironment: inside('cairn.env'),

@@ -297,6 +297,14 @@ const subjectList = (subjects: readonly string[]): string =>
 /** Matches the result of `userBlock`, and captures the name. */
 const USER_BLOCK = /^ {4}\{ # (.+)\n[\s\S]*?^ {4}\}\n/gm;
 
+/** Returns the users of a generated NATS configuration, each with the text of its entry. */
+export const natsEntriesIn = (configuration: string) =>
+  [...configuration.matchAll(USER_BLOCK)].map(([text, name]) => ({
+    name: name!,
+    nkey: /^ *nkey: (\w+)$/m.exec(text)?.[1],
+    text,
+  }));
+
 export const userBlock = ({ name, nkey, permissions }: NatsUser): string => `    { # ${name}
       nkey: ${nkey}
       permissions: {

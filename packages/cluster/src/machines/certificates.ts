@@ -121,9 +121,10 @@ subjectAltName = ${isIP(host) ? 'IP' : 'DNS'}:${host}
 export async function issueCertificate(
   machine: Host,
   clusterDir: ClusterDirectory,
+  fence: string,
   signal: AbortSignal,
 ): Promise<string> {
-  const script = `mkdir -p /etc/cairn/tls; umask 077
+  const script = `${fence}mkdir -p /etc/cairn/tls; umask 077
 openssl ecparam -name prime256v1 -genkey -noout -out ${TLS_KEY_PATH}.new
 request=$(openssl req -new -key ${TLS_KEY_PATH}.new -subj /CN=nats)
 echo "$request" | report request

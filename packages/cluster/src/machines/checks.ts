@@ -74,17 +74,6 @@ export function findOwnershipProblems(
   return [];
 }
 
-export function findNewerDeployment(
-  target: MachineTarget,
-  facts: Facts,
-  revision: number,
-): string[] {
-  if (facts.revision <= revision) return [];
-  return [
-    `${labelOf(target)} was deployed from a newer copy of the cluster directory, so this copy could bring back revoked users and tokens. Use the newer copy. If it is lost, repeat its changes here, and run "cairn deploy --overwrite".`,
-  ];
-}
-
 /** Describes what an operator has set up on the machine itself, and a deployment would discard. */
 export function findLocalEdits(
   target: MachineTarget,

@@ -4,6 +4,7 @@ import { posix } from 'node:path';
 import { parseJson } from '@cairn/transport';
 import { z } from 'zod';
 import { CERTIFICATE_PATH, TLS_KEY_PATH, type TlsFiles } from './certificates.ts';
+import { type MachineRecord, parseRecord, REPORT_RECORD_COMMANDS } from './claim.ts';
 import {
   AUTHORITY_PATH,
   type Effect,
@@ -15,7 +16,6 @@ import {
 } from './layout.ts';
 import { INSTALL_LINK, type Package, rootOf } from './package.ts';
 import { type Preflight, parsePreflight, preflightCommands } from './preflight.ts';
-import { parseRevision, REVISION_PATH } from './revision.ts';
 import { parseReportedKey, reportKeyCommands, seedPathOf } from './signing-seed.ts';
 import { quote, RUN_DIRECTORY, runScript } from './ssh.ts';
 
@@ -36,7 +36,7 @@ export interface Facts {
   readonly hostname: string;
   /** Equal only if two hosts lead to the same machine. Clones can share all but the boot id. */
   readonly instance: string;
-  readonly revision: number;
+  readonly record: MachineRecord;
   readonly missingPrograms: readonly string[];
   /** Null if the program is missing, or if systemd is not running. */
   readonly nodeVersion: string | null;
@@ -124,7 +124,7 @@ function scriptOf(
   return `exec 2>/dev/null
 uname -n | report hostname
 ${INSTANCE_COMMAND} | report instance
-cat ${REVISION_PATH} | report revision
+${REPORT_RECORD_COMMANDS}
 for program in ${programs.join(' ')}; do command -v $program >/dev/null || echo $program; done | report missing
 node --version | report node
 [ ! -d /run/systemd/system ] || systemctl --version | report systemd
@@ -199,7 +199,7 @@ export async function inspectMachine(
   return {
     hostname: reported('hostname').trim().toLowerCase(),
     instance: reported('instance'),
-    revision: parseRevision(reported('revision')),
+    record: parseRecord(reported),
     missingPrograms: wordsIn(reported('missing')),
     nodeVersion: /^v(\d+\.\d+\.\d+)/.exec(reported('node'))?.[1] ?? null,
     systemdVersion: systemd === undefined ? null : Number(systemd),

@@ -212,7 +212,8 @@ export async function replaceMachines(
       ({ target, facts }) => target.name === name && target.hasOrderer && !facts.hasSeed,
     ),
   );
-  if (empty.length > 0) await administer(context, (session) => retire(empty, request, session));
+  if (empty.length > 0)
+    await administer(context, (session) => retire(empty, request, rollout, session));
   const intact = machines.filter((it) => !empty.includes(it) && it.returnsTo === undefined);
   // The operator has moved the orderer's files to the new host, or the orderer has none yet.
   for (const machine of intact) await withFileLock(clusterDir, () => record(clusterDir, machine));
@@ -229,7 +230,12 @@ function record(clusterDir: ClusterDirectory, machine: Machine): void {
 }
 
 /** Performs steps 1 to 3. */
-async function retire(machines: readonly Machine[], input: SignerInput, session: Administration) {
+async function retire(
+  machines: readonly Machine[],
+  input: SignerInput,
+  rollout: Rollout,
+  session: Administration,
+) {
   const { clusterDir, observer } = session;
   const names = machines.map(({ name }) => name);
   const states = await readAllChannelStates(session);
@@ -249,6 +255,7 @@ async function retire(machines: readonly Machine[], input: SignerInput, session:
       return retryOnCode('NO_ANSWER', LOST_SERVER_MS, edit, observer);
     });
   await leave(true).catch(adviseOnOtherLosses);
+  await rollout.claim();
   await withFileLock(clusterDir, () => {
     for (const machine of machines) {
       const current = serving.flatMap(({ channel, config }): Membership[] => {

@@ -7,7 +7,6 @@ import { findCertificateFault } from './certificates.ts';
 import {
   findLocalEdits,
   findMissingPrerequisites,
-  findNewerDeployment,
   findOwnershipProblems,
   type Identity,
 } from './checks.ts';
@@ -40,7 +39,6 @@ export interface Desired extends Identity {
   /** The seed to install if the machine has none: an offline seed, or one in the cluster directory. */
   readonly seed: { readonly text: string; readonly key: string } | null;
   readonly canIssueCertificates: boolean;
-  readonly revision: number;
   readonly nowMs: number;
 }
 
@@ -56,6 +54,8 @@ export interface MachinePlan {
   readonly seed: 'generate' | { readonly text: string } | null;
   /** True if the orderer's key was on a machine that is gone. Only NATS is set up in that case. */
   readonly isLost: boolean;
+  /** False if the machine's keys do not match the cluster directory. */
+  readonly isOwned: boolean;
   readonly starts: readonly Service[];
   /** The effects on running services, in the order in which to apply them. */
   readonly effects: readonly Effect[];
@@ -137,11 +137,11 @@ export function planMachine(
     missing.push(
       `${labelOf(target)} has no Cairn. Run "cairn deploy --package cairn-cli-VERSION.tgz".`,
     );
+  const ownership = findOwnershipProblems(target, facts, desired);
   // The files of another cluster all differ, so listing them would only hide the cause.
   const [problems = []] = [
     missing,
-    findOwnershipProblems(target, facts, desired),
-    options.overwrite ? [] : findNewerDeployment(target, facts, desired.revision),
+    ownership,
     [
       ...seedProblems,
       ...certificate.problems,
@@ -161,6 +161,7 @@ export function planMachine(
   );
   return {
     ...{ target, facts, files, release, seed, isLost, effects, problems },
+    isOwned: ownership.length === 0,
     certificateReason: certificate.reason,
     starts: services.filter((it) => !facts.units[it].isRunning || !facts.units[it].isEnabled),
     warnings: [...certificate.warnings, ...unresolved],

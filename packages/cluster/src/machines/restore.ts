@@ -139,6 +139,7 @@ export async function restoreOrderer(
       throw cairnError('QUORUM_AT_RISK', { message: `${risk.reason} ${risk.remedy}.` });
   };
   if (!isRestored) await requireQuorum();
+  await rollout.claim();
   await rollout.prepare();
   rollout.require(name);
   if (!isRestored) await restoreOnMachine(machine, request, context, requireQuorum);

@@ -3,6 +3,7 @@ import { describeFailure } from '@cairn/toolkit';
 import { signingKeyOf } from '../directory/keys.ts';
 import type { Machine } from '../directory/machines-file.ts';
 import type { RetireRemote } from '../lifecycle/orderers.ts';
+import { claimCluster } from './claim.ts';
 import { configPathOf, dataPathOf, loginPathOf, unitOf } from './layout.ts';
 import { REMOTE_CLI } from './package.ts';
 import type { MachineContext } from './services.ts';
@@ -14,6 +15,7 @@ export const retireOn =
   (machine: Machine, { clusterDir, observer }: MachineContext): RetireRemote =>
   async (whyNeeded) => {
     const { name, host } = machine;
+    await claimCluster({ clusterDir, observer });
     const reported = await runScript(machine, reportKeyCommands(name), observer).catch((error) => {
       // A lost machine must not prevent the removal.
       if (describeFailure(error).code !== 'UNREACHABLE') throw error;

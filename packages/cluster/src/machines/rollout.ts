@@ -2,7 +2,7 @@
  * Makes the machines match the cluster directory, in phases:
  *
  *   plan      Inspects every machine, and changes nothing if any machine has a problem.
- *   prepare   Installs the package, and writes the files that disturb no running service.
+ *   prepare   Installs the package, claims the machines, and writes the files that disturb no service.
  *   start     Starts the services that are not running.
  *   restart   Updates one machine at a time, if every channel keeps its quorum without it.
  *   confirm   Checks the routes, and that the orderers enforce their list of REST users.
@@ -30,14 +30,15 @@ import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { adviseFlag } from './advice.ts';
 import { issueCertificate } from './certificates.ts';
+import { claimMachines, fenceAt, type RecordedMachine, requireCurrentCopy } from './claim.ts';
+import { follows, readHistory } from './history.ts';
 import { inspectMachine } from './inspect.ts';
 import { dataPathOf, filesOf, type MachineTarget, type Service, unitOf } from './layout.ts';
 import { canRunTogether, installPackage, type Package, readPackage } from './package.ts';
-import { type MachinePlan, type PlanOptions, planMachine } from './plan.ts';
+import { describePlan, type MachinePlan, type PlanOptions, planMachine } from './plan.ts';
 import { writeAlertRules, writeTargets } from './prometheus.ts';
 import { type DeployContext, requireQuorumWithout } from './quorum.ts';
 import { requireRestUsers } from './rest-users.ts';
-import { advanceRevision, readRevision } from './revision.ts';
 import { requireRoutes, requireWorkingRoutes, waitForRoutes } from './routes.ts';
 import { checkServiceFiles, findAuthorityKeyProblems, operatorFilesOf } from './service-files.ts';
 import { restartService, startService, waitForService } from './services.ts';
@@ -67,6 +68,11 @@ export function targetsOf(clusterDir: ClusterDirectory): MachineTarget[] {
 
 const isRestart = (effect: string): effect is Service => effect !== 'reload';
 
+const recordOf = ({ target, facts }: MachinePlan): RecordedMachine => ({
+  machine: target,
+  record: facts.record,
+});
+
 export class Rollout {
   readonly plans: readonly MachinePlan[];
   readonly release: Package | null;
@@ -78,6 +84,8 @@ export class Rollout {
   readonly #written = new Set<string>();
   readonly #restarts = new Map<string, Service[]>();
   #hasStartFailed = false;
+  /** Null until the machines are claimed. */
+  #fence: string | null = null;
 
   private constructor(
     planned: Pick<Rollout, 'plans' | 'release' | 'failures'>,
@@ -121,6 +129,10 @@ export class Rollout {
         else throw error;
       }
     }
+    // The other problems of an outdated copy would only hide the cause.
+    const owned = plans.filter(({ isOwned }) => isOwned).map(recordOf);
+    for (const warning of requireCurrentCopy(clusterDir, owned, options.overwrite))
+      observer.onWarning(warning);
     const problems = [
       ...rejections,
       ...findAliases(plans),
@@ -143,6 +155,15 @@ export class Rollout {
     return this.plans.find(({ target }) => target.name === name)!;
   }
 
+  /** Makes every other copy of the cluster directory outdated. Throws if another copy was faster. */
+  async claim(): Promise<void> {
+    this.#fence ??= await claimMachines(
+      this.#active.map(recordOf),
+      this.#context,
+      ({ name }, error) => this.failures.set(name, error),
+    );
+  }
+
   async prepare(): Promise<void> {
     const { clusterDir, observer } = this.#context;
     const { release } = this;
@@ -154,16 +175,17 @@ export class Rollout {
       writeFile(clusterDir.package, readFileOrFail(release.path));
     }
     writeTargets(clusterDir, targetsOf(clusterDir));
-    const seen = this.plans.map(({ facts }) => facts.revision);
-    const hasChanges = this.plans.some((plan) => plan.files.length > 0 || plan.release !== null);
-    if (hasChanges || Math.max(...seen) > readRevision(clusterDir))
-      advanceRevision(clusterDir, seen);
     await this.#onEach(async (plan) => {
       const { target, facts } = plan;
       if (plan.release !== null && !facts.isPackageInstalled) {
         observer.onProgress(`${target.name}: installing Cairn ${plan.release.version}`);
         await installPackage(target, plan.release, observer);
       }
+    });
+    // An installation selects nothing, so its failure leaves the other copies valid.
+    if (this.#needsClaim()) await this.claim();
+    await this.#onEach(async (plan) => {
+      const { facts } = plan;
       // New settings wait for their restart. Otherwise a crash could apply a mistake everywhere.
       const mustWait =
         plan.effects.some(isRestart) && !plan.starts.some((it) => !facts.units[it].isRunning);
@@ -308,10 +330,26 @@ export class Rollout {
     return targetsOf(this.#context.clusterDir).flatMap((it) => (isSettled(it.name) ? [] : it.host));
   }
 
+  get #active(): MachinePlan[] {
+    return this.plans.filter(({ target }) => !this.failures.has(target.name));
+  }
+
+  /** A machine that missed a deployment is claimed even without changes, so that it can refuse too. */
+  #needsClaim(): boolean {
+    const history = readHistory(this.#context.clusterDir);
+    const records = this.#active.map(({ facts }) => facts.record);
+    return (
+      this.#active.some((plan) => describePlan(plan).length > 0) ||
+      records.some(({ deployment }) => !follows(history, deployment)) ||
+      new Set(records.map(({ deploymentDigest }) => deploymentDigest)).size > 1
+    );
+  }
+
   async #onEach(work: (plan: MachinePlan) => Promise<void>): Promise<void> {
-    const active = this.plans.filter(({ target }) => !this.failures.has(target.name));
     await Promise.all(
-      active.map((plan) => work(plan).catch((error) => this.failures.set(plan.target.name, error))),
+      this.#active.map((plan) =>
+        work(plan).catch((error) => this.failures.set(plan.target.name, error)),
+      ),
     );
     this.#context.observer.signal.throwIfAborted();
   }
@@ -321,16 +359,12 @@ export class Rollout {
     const { target, facts } = plan;
     const { clusterDir, observer } = this.#context;
     const files = plan.files.filter(({ effects }) => isComplete || !effects.some(isRestart));
+    const fence = this.#fence ?? fenceAt(facts.record);
     const needsCertificate = isComplete && plan.certificateReason !== null;
     const certificate = needsCertificate
-      ? await issueCertificate(target, clusterDir, observer.signal)
+      ? await issueCertificate(target, clusterDir, fence, observer.signal)
       : '';
-    const script = writeScript(
-      { ...plan, files },
-      isComplete,
-      certificate,
-      readRevision(clusterDir),
-    );
+    const script = fence + writeScript({ ...plan, files }, isComplete, certificate);
     if (files.length > 0) {
       const count = `${files.length} ${files.length === 1 ? 'file' : 'files'}`;
       observer.onProgress(`${target.name}: updating ${count}`);
@@ -369,7 +403,6 @@ async function planTarget(
     seed: text === null ? null : { text, key: publicKeyOfSeed(text) },
     authorities: existsSync(clusterDir.authority) ? readTextOrFail(clusterDir.authority) : '',
     canIssueCertificates: existsSync(clusterDir.authorityKey),
-    revision: readRevision(clusterDir),
     nowMs: Date.now(),
   };
   return planMachine(target, facts, desired, options);

@@ -4,7 +4,6 @@ import { SYSUSERS_PATH } from './layout.ts';
 import { selectPackageCommands } from './package.ts';
 import type { MachinePlan } from './plan.ts';
 import { reloadCommands } from './reload.ts';
-import { REVISION_PATH } from './revision.ts';
 import {
   generateSeedCommands,
   reportKeyCommands,
@@ -15,12 +14,7 @@ import { quote } from './ssh.ts';
 import { PRIVATE, writeCommands } from './transfer.ts';
 
 /** Unless `isComplete` is set, the script omits the seed, the package and the record of restarts. */
-export function writeScript(
-  plan: MachinePlan,
-  isComplete: boolean,
-  certificate: string,
-  revision: number,
-): string {
+export function writeScript(plan: MachinePlan, isComplete: boolean, certificate: string): string {
   const { target, facts, files, release, seed } = plan;
   const { name } = target;
   const effects = plan.effects.filter((effect) => isComplete || effect === 'reload');
@@ -28,7 +22,6 @@ export function writeScript(
     'install -d /etc/cairn; [ -d /etc/cairn/keys ] || install -d -m 700 /etc/cairn/keys',
     ...effects.map((effect) => `touch ${markerOf(effect)}`),
   ];
-  if (facts.revision !== revision) lines.push(writeCommands(REVISION_PATH, `${revision}\n`));
   if (isComplete && target.runsNats && facts.hasOtherNats) lines.push('systemctl stop nats-server');
   for (const { path, content, ...attributes } of files) {
     lines.push(

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, describe, expect, test } from 'vitest';
+import { parseRecord } from '../../src/machines/claim.ts';
 import type { Facts, RemoteFile } from '../../src/machines/inspect.ts';
 import {
   digestOf,
@@ -64,7 +65,7 @@ const stopped = { isRunning: false, isEnabled: false };
 const deployed: Facts = {
   hostname: 'ledger1',
   instance: 'one',
-  revision: 3,
+  record: parseRecord(() => ''),
   missingPrograms: [],
   nodeVersion: '24.1.0',
   systemdVersion: 252,
@@ -97,7 +98,6 @@ const desired: Desired = {
   natsHosts: ['ledger1', 'ledger2'],
   seed: null,
   canIssueCertificates: true,
-  revision: 3,
   nowMs: Date.now(),
 };
 
@@ -149,11 +149,6 @@ describe('settings that were written on the machine', () => {
     expect(`${plan({ files }).problems}`).not.toContain('secret');
     expect(plan({ files }, {}, { overwrite: true }).problems).toEqual([]);
   });
-});
-
-test('an outdated copy of the cluster directory is refused, because it may have revoked users', () => {
-  expect(`${plan({ revision: 4 }).problems}`).toContain('newer copy');
-  expect(plan({ revision: 4 }, {}, { overwrite: true }).problems).toEqual([]);
 });
 
 describe('keys', () => {

@@ -199,8 +199,9 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
   if (!all) ordererNameIn(input);
   const rotation = await import('@cairn/cluster/rotation');
   rotation.rejectRotationInOrganization(session.clusterDir, name);
-  const { remoteKeyOf } = await import('@cairn/cluster/machines');
+  const { claimCluster, remoteKeyOf } = await import('@cairn/cluster/machines');
   return await withClusterLock(input, session, async (connection) => {
+    if (hasMachines(session.clusterDir)) await claimCluster(deployContextOf(input, session));
     const contextOf = (orderer: string) => {
       const machine = findMachine(session.clusterDir, orderer);
       const remote = machine && remoteKeyOf(machine, deployContextOf(input, session));
