@@ -50,6 +50,12 @@ function checkAuthority({ authority }: ClusterDirectory): void {
   const text = readTextOrFail(authority);
   if (certificatesIn(text).length !== text.match(/-----BEGIN CERTIFICATE/g)?.length)
     throw clusterMismatch(`${authority} must hold intact certificates in PEM format. Restore it.`);
+  try {
+    // The machines receive decoded text, but this CLI and openssl read the file itself.
+    new X509Certificate(readFileOrFail(authority));
+  } catch {
+    throw clusterMismatch(`OpenSSL cannot read ${authority}. Save it as plain UTF-8 text.`);
+  }
 }
 
 /** Returns why the authority cannot issue certificates. `openssl` signs with the first one in the file. */
