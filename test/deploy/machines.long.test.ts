@@ -146,6 +146,17 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
   });
   test('the REST API gets HTTPS, a token and an access log', secureRestApi);
 
+  test('an environment file that release 0.14 deployed becomes private without a restart', async () => {
+    await install();
+    const processes = () =>
+      Promise.all(['cairn@*', 'nats-server'].map((unit) => deployment.processIds(hosts, unit)));
+    const before = await processes();
+    await deployment.run('ledger1', 'chmod 644 /etc/cairn/cairn.env');
+    await administer('cairn deploy');
+    expect(await deployment.run('ledger1', 'stat -c %a /etc/cairn/cairn.env')).toBe('600\n');
+    expect(await processes()).toEqual(before);
+  });
+
   test('a file that a service would reject reaches no machine', async () => {
     await install();
     const checksums = () => deployment.run('ledger1', 'find /etc/cairn -type f | xargs sha256sum');
