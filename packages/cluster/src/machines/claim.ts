@@ -89,16 +89,13 @@ export function requireCurrentCopy(
   const ahead = machines.filter(({ record }) => !follows(history, record.deployment));
   if (ahead.length === 0) return [];
   const lists = ahead.map(({ record }) => record.lists);
-  const { users, others } = findReadmissions(clusterDir, lists);
-  const warnings = others.map(
-    (access) => `This copy allows ${access}, which the other copy may have revoked.`,
-  );
+  const { users, warnings } = findReadmissions(clusterDir, lists);
   if (overwrite && users.length === 0) return warnings;
   const labels = ahead.map(({ machine }) => labelOf(machine)).join(', ');
   throw rejected(
     `No machine was changed, because a newer copy of the cluster directory has deployed ${labels}.`,
     [
-      'Use that copy. If it is lost, or if it is refused too, continue with this copy as follows.',
+      'Use the newer copy. If it is lost, or if it is refused too, continue with this copy as follows.',
       ...users.map(
         (name) =>
           `Run "cairn user remove ${name}", because that user may have been revoked. If not, add the user again at the end.`,

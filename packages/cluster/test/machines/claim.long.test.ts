@@ -165,7 +165,7 @@ describe.skipIf(process.platform !== 'linux')('copies of a cluster directory', (
     const { own, copy, deploy } = await setUp();
     const outdated = copy();
     await removeUser(own, 'leaver');
-    rmSync(own.loginSeed('client'));
+    for (const name of ['client', 'orderer1']) rmSync(own.loginSeed(name));
     await prepareCluster(own, {}, { startsOrderers: false });
     await addUser(own, { name: 'leaver', access: fullAccess });
     await deploy(own, first);
@@ -173,6 +173,8 @@ describe.skipIf(process.platform !== 'linux')('copies of a cluster directory', (
     await removeUser(outdated, 'leaver');
     expect(requireCurrentCopy(outdated, await inspect(), true)).toEqual([
       expect.stringContaining('a login for client'),
+      expect.stringContaining('lacks leaver'),
+      expect.stringContaining('Copy /etc/cairn/keys/orderer1.nk from its machine'),
     ]);
   });
 
