@@ -1,6 +1,7 @@
 /**
- * Follows the manual after the loss of one machine, and then of all machines. The cluster has HTTPS,
- * tokens, a learner, a rotated key, a pruned channel, and a channel that only an application knows.
+ * Follows the manual after the loss of one machine, and then of all machines, and finally retires
+ * every machine. The cluster has HTTPS, tokens, a learner, a rotated key, a pruned channel, and a
+ * channel that only an application knows. Its installation starts with a mistyped host.
  */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { once } from '../support/once.ts';
@@ -84,10 +85,14 @@ systemctl start cairn@${name}`,
   }
 
   beforeAll(async () => {
-    deployment = await Deployment.boot([...hosts, 'ledger4', 'ledger7']);
+    deployment = await Deployment.boot([...hosts, 'ledger4', 'ledger5', 'ledger7']);
     await deployment.createHttpsCertificate();
     const [init, deploy] = commandsIn('deploy.md#install-the-cluster')[0]!.split('\n');
-    await administer(`${init} --https-cert-file https.pem\ncairn user add shop --http\n${deploy}`);
+    await administer(`${init!.replace('ledger3', 'ledgr3')} --https-cert-file https.pem
+      cairn user add shop --http`);
+    const correction = 'cairn orderer replace orderer3 --machine';
+    expect((await deployment.attempt(deploy!)).output).toContain(correction);
+    await administer(`${correction} ledger3\n${deploy}`);
     await startPrometheus();
     await deployment.runProgram(
       `await client.createChannel('tenant', { members: ${JSON.stringify(orderers)} });
@@ -228,16 +233,59 @@ systemctl start cairn@${name}`,
     await deployment.untilAtFullStrength(3, 3, 3);
   });
 
-  test('a machine that runs only NATS is replaced', async () => {
+  /** Follows "Retire an orderer" up to the move of the NATS server. */
+  const retire = (old: string, name: string, host: string) =>
+    administer(`cairn orderer add ${name} --machine ${host}
+      cairn member replace ${old} ${name} --all; cairn orderer remove ${old}; cairn deploy`);
+
+  test('three machines are replaced by three others, one after another, under one writer', async () => {
     await moveOrderer2();
-    await lose('ledger4');
-    await administer(`cairn orderer add orderer5 --machine ledger4
-      cairn member replace orderer3 orderer5 --all; cairn orderer remove orderer3; cairn deploy`);
-    await deployment.machines.stop('ledger3');
-    const advice = 'cairn orderer replace orderer3 --machine';
-    expect((await deployment.attempt('cairn deploy')).output).toContain(advice);
-    await lose('ledger2');
-    expect(await administer(`${advice} ledger2`)).toContain('ledger2 runs the NATS server');
-    expectCleanDoctor(await administer('cairn deploy'));
+    await lose('ledger2', 'ledger4');
+    const expectNoServer = (host: string) =>
+      deployment.run(
+        host,
+        `[ "$(systemctl is-enabled nats-server) $(systemctl is-active nats-server)" = 'disabled inactive' ]
+        [ ! -e /etc/cairn/tls/nats.key ]`,
+      );
+    await during('refresh', async () => {
+      // The first machine is still on.
+      await retire('orderer1', 'orderer5', 'ledger4');
+      const taken = await deployment.attempt('cairn orderer replace orderer1 --machine ledger3');
+      expect(taken.output).toMatch(/one server fewer.*--machine ledger4/);
+      await administer('cairn orderer replace orderer1 --machine ledger4');
+      await expectNoServer('ledger1');
+
+      // The second machine is already off.
+      await retire('orderer2', 'orderer6', 'ledger5');
+      await deployment.machines.stop('ledger7');
+      const advice = 'cairn orderer replace orderer2 --machine';
+      expect((await deployment.attempt('cairn deploy')).output).toContain(advice);
+      expect(await administer(`${advice} ledger5`)).toContain('Erase that machine');
+
+      // The third machine's server first moves to an empty machine.
+      await retire('orderer3', 'orderer7', 'ledger2');
+      await Promise.all([deployment.machines.stop('ledger3'), lose('ledger1')]);
+      const moved = await administer('cairn orderer replace orderer3 --machine ledger1');
+      expect(moved).toContain('ledger1 runs the NATS server');
+      await administer('cairn orderer replace orderer3 --machine ledger2');
+      await expectNoServer('ledger1');
+      await deployment.machines.stop('ledger1');
+    });
+    hosts = ['ledger4', 'ledger5', 'ledger2'];
+    const output = await administer('cairn deploy');
+    expectCleanDoctor(output);
+    expect(output).toContain('3 machines up to date. Nothing needed to change.');
+    expect(output).not.toMatch(/^! /m);
+    expect(await administer('cat cluster/machines.json')).not.toMatch(/ledger[137]|false/);
+    for (const host of hosts) {
+      const variables = await deployment.run(host, 'curl -s 127.0.0.1:8222/varz');
+      expect(JSON.parse(variables).connect_urls.sort()).toEqual(
+        hosts.map((each) => `${each}:4222`).sort(),
+      );
+      await deployment.run(host, "! grep 'ledger[137]' /etc/cairn/cairn.env");
+    }
+    await deployment.untilScraped(['orderer5', 'orderer6', 'orderer7']);
+    expect(await administer('cat cluster/prometheus/targets/*')).not.toMatch(/ledger[137]/);
+    await expectReceiptsToHold(deployment, receipts);
   });
 });

@@ -63,8 +63,8 @@ export class Deployment {
   }
 
   /** Runs commands that must succeed, and returns their output. */
-  async run(machine: string, commands: string | undefined): Promise<string> {
-    const { exitCode, output } = await this.machines.run(machine, `set -e\n${commands}`);
+  async run(machine: string, commands: string | undefined, timeoutS?: number): Promise<string> {
+    const { exitCode, output } = await this.machines.run(machine, `set -e\n${commands}`, timeoutS);
     const logs = exitCode === 0 ? [] : await Promise.all(this.#names.map((it) => this.#logsOf(it)));
     expect(exitCode, [commands, output, ...logs].join('\n')).toBe(0);
     return output;
@@ -75,8 +75,8 @@ export class Deployment {
     return `── ${name}\n${(await this.machines.run(name, tail)).output}`;
   }
 
-  administer(commands: string | undefined): Promise<string> {
-    return this.run(administrator, `export CAIRN_DIR=cluster\n${commands}`);
+  administer(commands: string | undefined, timeoutS?: number): Promise<string> {
+    return this.run(administrator, `export CAIRN_DIR=cluster\n${commands}`, timeoutS);
   }
 
   /** Runs the administrator's commands, which may fail. */
@@ -84,9 +84,9 @@ export class Deployment {
     return this.machines.run(administrator, `export CAIRN_DIR=cluster\n${commands}`);
   }
 
-  /** Runs an application on the administrator's machine, and returns its result. */
+  /** Runs an application on the administrator's machine, and returns its result. It may last a whole step. */
   async runProgram<Result>(body: string, setup = ''): Promise<Result> {
-    const output = await this.administer(`${setup}
+    const script = `${setup}
 node --input-type=module - <<'END'
 import { connect } from '/run/checkout/packages/client/dist/index.js';
 import { verifyProof } from '/run/checkout/packages/client/dist/verification.js';
@@ -95,8 +95,8 @@ const client = await connect();
 const result = await (async () => { ${body} })();
 await client.close();
 console.log(JSON.stringify(result));
-END`);
-    return JSON.parse(output);
+END`;
+    return JSON.parse(await this.administer(script, STEP_TIMEOUT_MS / 1_000));
   }
 
   /** Writes the REST API's certificate and key to https.pem, and the certificate to /mnt/chain. */

@@ -30,7 +30,7 @@ export interface Ended {
 
 export interface Machines {
   /** Runs shell commands as root in its home directory. Variables do not persist between calls. */
-  run(machine: string, script: string): Promise<Ended>;
+  run(machine: string, script: string, timeoutS?: number): Promise<Ended>;
   /** Kills a machine without warning its peers, and keeps its disk. */
   stop(machine: string): Promise<void>;
   /** Boots a stopped machine from its disk, and waits until systemd has started the enabled units. */
@@ -127,7 +127,8 @@ export async function startMachines(
     await promisify(execFile)('nsenter', inRoom(command, machine), { env });
   };
   const machines: Machines = {
-    run: (machine, script) => runIn([...inRoom('run', machine), `${SCRIPT_TIMEOUT_S}`, script]),
+    run: (machine, script, timeoutS = SCRIPT_TIMEOUT_S) =>
+      runIn([...inRoom('run', machine), `${timeoutS}`, script]),
     stop: control('stop'),
     start: control('start'),
     replace: control('replace'),
