@@ -80,7 +80,8 @@ export async function findUnlistedAddresses(
 ): Promise<ServerAddress[]> {
   const { NATS_ROUTES: routes } = sharedVariables(clusterDir);
   const isListed = (host: string) => routes === undefined || routes.includes(`//${host}:`);
-  const machines = (readMachines(clusterDir) ?? []).map(({ host }) => host);
+  // A retired machine can stay in the list after its server has moved.
+  const machines = (readMachines(clusterDir) ?? []).flatMap((it) => (it.runsNats ? it.host : []));
   const candidates = servers
     // With a custom configuration, the servers may advertise other addresses than their routes.
     .filter(({ host, advertised }) => advertised.some((each) => each.host === host))

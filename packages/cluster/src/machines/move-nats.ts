@@ -46,8 +46,11 @@ export async function moveNatsServer(
   const options = { overwrite, without: former.name };
   if (former.runsNats) {
     requireEnoughServers(clusterDir, former, machine);
-    (await Rollout.plan({ ...options, candidate: successor }, context)).require(successor.name);
+    const preview = await Rollout.plan({ ...options, candidate: successor }, context);
+    preview.require(successor.name);
     const state = await inspectFormerServer(former, context);
+    // If another copy of the directory is faster, this one must stay unchanged.
+    await preview.claim();
     if (state === 'running') {
       await withFileLock(clusterDir, () => {
         addNatsAddress(clusterDir, former.host, successor.host);
