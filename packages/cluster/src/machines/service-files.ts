@@ -14,6 +14,7 @@ import { version } from '@cairn/platform/version';
 import { clusterMismatch, genesisIn, readFileOrFail, readTextOrFail } from '@cairn/toolkit';
 import { publicKeyOfSeed } from '../directory/keys.ts';
 import { certificatesIn } from '../directory/organization-file.ts';
+import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
 import { readHttpAccess, readHttpUsers } from '../directory/user-lists.ts';
 import { checkSettings, variablesOf } from './environment.ts';
@@ -32,6 +33,7 @@ export function checkServiceFiles(
   checkAuthority(clusterDir);
   checkHttpUsers(clusterDir);
   const natsUsers = targets.some(({ runsNats }) => runsNats) ? clusterDir.natsUsers : null;
+  if (natsUsers !== null && organizationOf(clusterDir) !== null) checkRouteAuthorities(clusterDir);
   for (const target of orderers) {
     const key = readLoginKey(clusterDir.loginSeed(target.name));
     // NATS accepts an empty or truncated list, and then lets everyone in or locks the orderer out.
@@ -56,6 +58,14 @@ function checkAuthority({ authority }: ClusterDirectory): void {
   } catch {
     throw clusterMismatch(`OpenSSL cannot read ${authority}. Save it as plain UTF-8 text.`);
   }
+}
+
+/** NATS rejects an empty list too, but cannot say that the organization has yet to be exported. */
+function checkRouteAuthorities({ natsRouteAuthorities: path }: ClusterDirectory): void {
+  if (certificatesIn(readTextOrFail(path)).length > 0) return;
+  throw clusterMismatch(
+    `${path} lists no certificate authority. Run "cairn organization export" as docs/guides/organizations.md describes, or "cairn init" if you already have.`,
+  );
 }
 
 /** Returns why the authority cannot issue certificates. `openssl` signs with the first one in the file. */

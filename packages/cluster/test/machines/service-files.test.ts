@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, describe, expect, test } from 'vitest';
-import type { ClusterDirectory } from '../../src/directory/paths.ts';
+import { type ClusterDirectory, clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { checkSettings, variablesIn } from '../../src/machines/environment.ts';
 import { filesOf } from '../../src/machines/layout.ts';
 import { findStartProblems, parsePreflight } from '../../src/machines/preflight.ts';
@@ -12,6 +12,7 @@ import {
   findAuthorityKeyProblems,
   operatorFilesOf,
 } from '../../src/machines/service-files.ts';
+import { prepareMachines } from '../../src/machines/setup.ts';
 import { target, useDeploymentDirectory } from '../support/deployment-directory.ts';
 
 const copyDirectory = useDeploymentDirectory();
@@ -114,6 +115,14 @@ test('a damaged genesis block is rejected', () => {
   writeFileSync(file, read(file).replace(/^channels:.*\n/m, '') + pin);
   writeFileSync(clusterDir.pinnedGenesis('orderer1', 'a'), 'damaged');
   expect(() => check(clusterDir)).toThrow(/is not a genesis block of a/);
+});
+
+test('an organization must be exported before its NATS server can start', async () => {
+  const clusterDir = clusterDirectoryAt(temporaryFolder());
+  await prepareMachines(clusterDir, { organization: 'acme', machines: [{ host: target.host }] });
+  expect(() => checkServiceFiles(clusterDir, [{ ...target, name: 'acme-1' }], null)).toThrow(
+    /cairn organization export/,
+  );
 });
 
 test('the key of another authority cannot issue certificates', () => {
