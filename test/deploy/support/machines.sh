@@ -115,13 +115,13 @@ create_users() {
 
 # The cache stands in for a mirror: an installation that ignores the global configuration fails.
 configure_npm() {
-  mkdir -p usr/local/etc var/cache/npm
+  mkdir -p usr/local/etc root/.npm/mirror
   printf '%s\n' prefix=/usr/local offline=true >root/.npmrc
-  printf '%s\n' "registry=$NPM_REGISTRY" cache=/var/cache/npm audit=false fund=false \
+  printf '%s\n' "registry=$NPM_REGISTRY" cache=/root/.npm/mirror audit=false fund=false \
     update-notifier=false >usr/local/etc/npmrc
-  if [ -e "$NPM_CACHE/_cacache" ]; then cp -R "$NPM_CACHE/_cacache" var/cache/npm; fi
+  if [ -e "$NPM_CACHE/_cacache" ]; then cp -R "$NPM_CACHE/_cacache" root/.npm/mirror; fi
   # The administrator also installs old releases by hand, with --prefix.
-  if [ "$1" = administrator ]; then ln -s /var/cache/npm root/.npm; fi
+  if [ "$1" = administrator ]; then ln -s mirror/_cacache root/.npm; fi
 }
 
 configure_ssh() {
