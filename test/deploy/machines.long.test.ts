@@ -207,7 +207,17 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     await install();
     await administer(`cairn user add former; cairn deploy; cp -a cluster outdated
       cairn user remove former; cairn deploy`);
-    await expectFailure('cairn deploy --dir outdated', 1, /newer copy of the cluster directory/);
+    // Failed attempts of release 0.14 advance the counter.
+    await administer('echo 99 >outdated/revision');
+    for (const command of [
+      'deploy',
+      'deploy --overwrite',
+      'orderer rotate-key orderer1',
+      'orderer stop orderer1',
+    ]) {
+      const advice = /newer copy of the cluster directory.*"cairn user remove former --dir/s;
+      await expectFailure(`cairn ${command} --dir outdated`, 1, advice);
+    }
     await deployment.run('ledger1', '! grep former /etc/cairn/nats/users.conf');
   });
 

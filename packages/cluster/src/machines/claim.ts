@@ -95,7 +95,7 @@ export function requireCurrentCopy(
   throw rejected(
     `No machine was changed, because a newer copy of the cluster directory has deployed ${labels}.`,
     [
-      'Use the newer copy. If it is lost, or if it is refused too, continue with this copy as follows.',
+      'Make your change in the newer copy instead. If that copy is lost, or is refused too, continue here as follows.',
       ...users.map(
         (name) =>
           `Run "cairn user remove ${name}", because that user may have been revoked. If not, add the user again at the end.`,
