@@ -324,10 +324,12 @@ export class Rollout {
 
   /** The hosts whose NATS server cannot be expected to accept a route yet. */
   get #unsettledHosts(): string[] {
-    const isSettled = (name: string) =>
-      !this.failures.has(name) &&
-      (this.#written.has(name) || this.require(name).certificateReason === null);
-    return targetsOf(this.#context.clusterDir).flatMap((it) => (isSettled(it.name) ? [] : it.host));
+    const settled = this.plans
+      .filter(({ target }) => !this.failures.has(target.name))
+      .filter((it) => it.certificateReason === null || this.#written.has(it.target.name))
+      .map(({ target }) => target.host);
+    const hosts = targetsOf(this.#context.clusterDir).map(({ host }) => host);
+    return hosts.filter((host) => !settled.includes(host));
   }
 
   get #active(): MachinePlan[] {
