@@ -184,13 +184,62 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     });
   });
 
-  test('a NATS server that has lost its routes fails the deployment', async () => {
+  test('a package that crashes is reported with its own error', async () => {
     await install();
-    // The first servers still get routes from those that have the old setting.
+    const executable = '/opt/cairn/packages/cli/bin/cairn.js';
+    await deployment.run(
+      'ledger1',
+      `cp ${executable} good.js; echo 'throw new Error("a broken build")' >${executable}`,
+    );
+    const { exitCode, output } = await deployment.attempt('cairn orderer restart orderer1');
+    await deployment.run('ledger1', `cat good.js >${executable}`);
+    await administer('cairn orderer start orderer1');
+    expect([exitCode, output]).toEqual([4, expect.stringContaining('Error: a broken build.')]);
+    expect(output).not.toContain('exit-code');
+  });
+
+  test('a configuration that NATS refuses to reload fails every deployment', async () => {
+    await install();
+    await administer(`cairn user add leaver; cairn deploy; cp cluster/keys/leaver.nk .
+      cairn user remove leaver; cp cluster/nats/users.conf good.conf
+      echo 'max_subscriptions: 100000' >>cluster/nats/users.conf`);
+    const refusal = /still admits its old users: .*not supported for MaxSubs/;
+    for (let run = 0; run < 2; run++) await expectFailure('cairn deploy', 4, refusal);
+    // Release 0.14 kept no record of a rejected reload.
+    for (const host of hosts) await deployment.run(host, 'rm /run/cairn-deploy/pending-reload');
+    await expectFailure('cairn deploy', 4, refusal);
+    await administer('cp good.conf cluster/nats/users.conf; cairn deploy');
+    for (const host of hosts)
+      await administer(
+        `! cairn submit -c mychannel no --nkey leaver.nk --server tls://${host}:4222`,
+      );
+  });
+
+  test('an orderer that reads another list of REST users fails the deployment', async () => {
+    await install();
+    await deployment.run('ledger3', 'cp -p /etc/cairn/http-users.json /etc/cairn/copy.json');
+    const setting = 'echo CAIRN_HTTP_USERS_FILE=/etc/cairn/copy.json >cluster/orderer3.env';
+    await expectFailure(`${setting}; cairn deploy`, 4, /reads its users from .*copy\.json/);
+    await administer('rm cluster/orderer3.env; cairn deploy');
+  });
+
+  test('wrong routes reach no NATS server, and fail a deployment that forces them', async () => {
+    await install();
+    const servers = await deployment.processIds(hosts, 'nats-server');
     await administer('cp cluster/cairn.env good.env; sed -i s/6222/6223/g cluster/cairn.env');
-    await expectFailure('cairn deploy', 4, /no route to another NATS server/);
+    await expectFailure('cairn deploy', 4, /cannot open a route to .*ledger2:6223 .*ECONNREFUSED/);
+    // No certificate covers this address, unlike the name in capitals.
+    const add = (host: string) =>
+      `sed '/^NATS_ROUTES/s|]|,nats://${host}:6222]|' good.env >cluster/cairn.env`;
+    await expectFailure(
+      `${add('10.0.0.2:6222,nats://LEDGER3')}; cairn deploy`,
+      4,
+      /route to 10\.0\.0\.2:6222 \([^)]*\)\. Correct/,
+    );
+    expect(await deployment.processIds(hosts, 'nats-server')).toEqual(servers);
     // This restart does not wait for a route, but the check at the end does.
-    await expectFailure('cairn deploy --allow-downtime', 4, /no route to another NATS server/);
+    await administer('sed s/6222/6223/g good.env >cluster/cairn.env');
+    await expectFailure('cairn deploy --allow-downtime', 4, /has no route to ledger/);
     // The CLI may connect to the isolated server, where it cannot confirm a quorum.
     await administer('mv good.env cluster/cairn.env; cairn deploy --allow-downtime');
   });
@@ -243,6 +292,20 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
       /are the same machine.*keys or data of orderer2/s,
     );
     expect(await administer('cat cluster/*.json')).not.toContain('orderer9');
+  });
+
+  test('an orderer is not moved while its old copy could start again', async () => {
+    await install();
+    await administer('cairn orderer stop orderer3');
+    await deployment.run(
+      'ledger3',
+      'systemctl stop nats-server; tar -C / -cf /mnt/keys.tar etc/cairn/keys',
+    );
+    await deployment.run('ledger4', 'tar -C / -xf /mnt/keys.tar');
+    const { output } = await deployment.attempt('cairn orderer replace orderer3 --machine ledger4');
+    await deployment.run('ledger4', 'rm -r /etc/cairn /mnt/keys.tar');
+    await administer('cairn deploy');
+    expect(output).toContain('orderer3 would start again at the next boot on ledger3');
   });
 
   test('a key is rotated on its machine, and no copy of the old seed remains', async () => {
@@ -306,7 +369,8 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     await administer(`${commandsIn('backup.md#back-up-a-remote-orderer')[0]}mv backups/* ${path}`);
     await during('restore', async () => {
       await expectFailure(`cairn orderer restore ${path} orderer3`, 1, /already has data/);
-      await administer(`cairn orderer restore ${path} orderer3 --force; [ ! -e owned ]`);
+      const restore = `cairn orderer restore ${path} orderer3 --force; [ ! -e owned ]`;
+      expect(await administer(`${restore}; cairn status`)).toMatch(/and votes.*3 of 3 voters up/s);
     });
     await deployment.run('ledger3', 'ls /var/lib/cairn/orderer3/replaced-*.mdb; [ ! -e /owned ]');
     await deployment.untilAtFullStrength(3);
