@@ -84,7 +84,7 @@ export function requireCurrentCopy(
   clusterDir: ClusterDirectory,
   machines: readonly RecordedMachine[],
   overwrite = false,
-): string[] {
+): readonly string[] {
   const history = readHistory(clusterDir);
   const ahead = machines.filter(({ record }) => !follows(history, record.deployment));
   if (ahead.length === 0) return [];
