@@ -33,6 +33,8 @@ export interface Preflight {
 const HTTPS_PATH = '/etc/cairn/https.pem';
 const NATS_PORTS = [4222, 6222, 8222];
 const NOBODY = 65_534;
+/** The units set `ProtectHome` and `PrivateTmp`. */
+const HIDDEN_DIRECTORIES = ['/home', '/root', '/run/user', '/tmp', '/var/tmp'];
 
 /**
  * `can_use USER FLAG PATH` imitates the units, which hide the home and temporary directories. A
@@ -43,7 +45,7 @@ const FUNCTIONS = `as_user() {
   shift; if setpriv $who true; then setpriv $who "$@"; else "$@"; fi
 }
 can_use() {
-  case $(readlink -f "$3") in /home/* | /root/* | /run/user/* | /tmp/* | /var/tmp/*) return 1 ;; esac
+  case $(readlink -f "$3") in ${HIDDEN_DIRECTORIES.map((path) => `${path}/*`).join(' | ')}) return 1 ;; esac
   [ -f "$3" ] || return 1
   # The owner of a file may be a user that the deployment has yet to create.
   if [ "$2" = -r ] && ! id "$1" >/dev/null; then return 0; fi
