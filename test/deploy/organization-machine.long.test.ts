@@ -31,8 +31,14 @@ test.skipIf(whyNoMachines() !== null)(
     const [backUp, restore] = guide('replace-a-lost-machine');
 
     await asEach(guide('set-up-each-organization')[1]!);
+    const outputs: string[] = [];
     for (const name of organizations)
-      await as(name, addOthers, ...guide('use-your-own-nats-servers'));
+      outputs.push(await as(name, addOthers, ...guide('use-your-own-nats-servers')));
+    expect(outputs.map((it) => it.match(/(?<=no route to )\w+(?= yet)/g))).toEqual([
+      ['globex', 'initech'],
+      ['initech'],
+      null,
+    ]);
     await asEach(...guide('store-your-seeds-offline'));
     await as('acme', propose);
     await asEach('cairn channel join -f ../trade.genesis --yes\n');
