@@ -56,11 +56,14 @@ describe.skipIf(obstacle !== null)(`a campaign${obstacle ? ` (${obstacle})` : ''
   const idle: Site[] = [];
   afterAll(() => Promise.all(idle.map((site) => site.deployment.close())));
 
-  test.concurrent.for(seeds)('the sequence of seed %i', async (seed) => {
+  test.concurrent.for(seeds)('the sequence of seed %i', async (seed, { signal }) => {
     const site = idle.pop() ?? (await Site.install());
     try {
-      for (const [at, step] of planSequence(seed).entries())
+      for (const [at, step] of planSequence(seed).entries()) {
+        // A sequence that has timed out would otherwise slow down the next one.
+        signal.throwIfAborted();
         await runAndReport(site, step, `seed ${seed}, step ${at + 1}`);
+      }
     } catch (error) {
       await site.deployment.close();
       throw error;

@@ -24,7 +24,8 @@ export function readAdvice(output: string): Advice {
     return machine === undefined ? [] : { machine, command };
   });
   return {
-    commands,
+    // Several machines may give the same advice.
+    commands: [...new Map(commands.map((it) => [`${it.machine} ${it.command}`, it])).values()],
     flags: [...new Set(text.match(/(?<= )--[a-z-]+/g))],
     asksToRepeat: /\brepeat\b|\bagain\b/i.test(text),
   };
