@@ -51,11 +51,15 @@ const outdatedCopy: Scenario = async (site, change, step) => {
 const retriedUpgrade: Scenario = async (site, change, step) => {
   const rival = await prepareRival(site, step, 'upgrade the package');
   const moveNpmCache = (from: string, to: string) =>
-    Promise.all(HOSTS.map((host) => site.deployment.run(host, `rm -rf ${to}; mv ${from} ${to}`)));
+    Promise.all(
+      HOSTS.map((host) =>
+        site.deployment.run(host, `cd /var/cache; rm -rf ${to}; mv ${from} ${to}`),
+      ),
+    );
   await copyDirectory(site);
-  await moveNpmCache('.npm', '.npm.away');
+  await moveNpmCache('npm', 'npm.away');
   await requireFailure(site, deployCommand(COPY, rival));
-  await moveNpmCache('.npm.away', '.npm');
+  await moveNpmCache('npm.away', 'npm');
   await applyChange(site, change);
   await deployOutdatedCopy(site, rival);
 };
