@@ -53,13 +53,13 @@ const retriedUpgrade: Scenario = async (site, change, step) => {
   const moveNpmCache = (from: string, to: string) =>
     Promise.all(
       HOSTS.map((host) =>
-        site.deployment.run(host, `cd /var/cache; rm -rf ${to}; mv ${from} ${to}`),
+        site.deployment.run(host, `cd $(npm config get cache); rm -rf ${to}; mv ${from} ${to}`),
       ),
     );
   await copyDirectory(site);
-  await moveNpmCache('npm', 'npm.away');
+  await moveNpmCache('_cacache', '_cacache.away');
   await requireFailure(site, deployCommand(COPY, rival));
-  await moveNpmCache('npm.away', 'npm');
+  await moveNpmCache('_cacache.away', '_cacache');
   await applyChange(site, change);
   await deployOutdatedCopy(site, rival);
 };
