@@ -52,7 +52,7 @@ describe('the documentation', () => {
   test('mentions every environment variable that the code reads', () => {
     const scripts = sourcePaths.filter((path) => /^(deploy|tools)\//.test(path)).map(textOf);
     const inSources = [...packageSources, ...scripts].flatMap(
-      (text) => text.match(/(?<=')CAIRN_[A-Z_]+(?=')/g) ?? [],
+      (text) => text.match(/(?<=')CAIRN_[A-Z_]*[A-Z](?=')/g) ?? [],
     );
     const ofCommands = commands.flatMap(({ options }) => options.flatMap((each) => each.variables));
     const all = [...ordererSettings.map(({ variable }) => variable), ...ofCommands, ...inSources];

@@ -1,5 +1,5 @@
-import { appendFileSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { appendFileSync, cpSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { makeAuthority } from '@cairn/test/support/authority';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { afterAll, describe, expect, test } from 'vitest';
@@ -119,6 +119,8 @@ test('a damaged genesis block is rejected', () => {
 
 test('an organization must be exported before its NATS server can start', async () => {
   const clusterDir = clusterDirectoryAt(temporaryFolder());
+  // Creating an authority would need the openssl program.
+  cpSync(dirname(copyDirectory().authority), dirname(clusterDir.authority), { recursive: true });
   await prepareMachines(clusterDir, { organization: 'acme', machines: [{ host: target.host }] });
   expect(() => checkServiceFiles(clusterDir, [{ ...target, name: 'acme-1' }], null)).toThrow(
     /cairn organization export/,
