@@ -204,7 +204,7 @@ export async function check(
       rulesSeconds === null ? [] : [join(prometheusFolder, 'alerts.rules.yml'), ...moreRuleFiles],
     evaluation_interval: `${rulesSeconds ?? intervalSeconds}s`,
     // Without an order, promtool could evaluate the groups differently in each run.
-    group_eval_order: ['cairn-memory', 'cairn-leadership'],
+    group_eval_order: ['cairn-memory', 'cairn-leadership', 'cairn-trends'],
     tests: [
       {
         interval: `${intervalSeconds}s`,

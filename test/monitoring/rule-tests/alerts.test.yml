@@ -4,6 +4,18 @@
 #   promtool test rules test/monitoring/rule-tests/alerts.test.yml
 rule_files: [../../../deploy/prometheus/alerts.rules.yml]
 evaluation_interval: 15s
+# The default order is random, which would delay some alerts by one evaluation.
+group_eval_order:
+  - cairn-memory
+  - cairn-leadership
+  - cairn-submissions
+  - cairn-trends
+  - cairn-blocks
+  - cairn-orderers
+  - cairn-rest-api
+  - cairn-disks
+  - cairn-postgres
+  - cairn-fabric
 tests:
   - name: "nothing fires while all is well"
     interval: 15s

@@ -1,6 +1,8 @@
 # Tests CairnFewerVoters. Its cases last for days, so they use a longer interval than alerts.test.yml.
 rule_files: [../../../deploy/prometheus/alerts.rules.yml]
 evaluation_interval: 5m
+# The default order is random, and the previous result of another group is too old to be read.
+group_eval_order: [cairn-leadership, cairn-trends]
 tests:
   - name: "an unfinished rotation fires, despite an election, until it is finished"
     interval: 5m
