@@ -18,9 +18,13 @@ const DIRECTORY = '/etc/cairn/';
 
 /** The variables of the unit's drop-ins. systemd quotes them for a shell. */
 const DROP_IN_VARIABLES = `command eval "export _ $(systemctl show --value -p Environment nats-server)" || true`;
+/** The variables in the drop-ins' files. systemd removes the quotes around a value. */
 const DROP_IN_FILES = `for file in $(systemctl show --value -p EnvironmentFiles nats-server | cut -d ' ' -f 1); do
   [ "$file" != ${SHARED_ENVIRONMENT} ] && [ -f "$file" ] || continue
-  while read -r line || [ -n "$line" ]; do case $line in [A-Za-z_]*=*) command export "$line" || true ;; esac; done <"$file"
+  while read -r line || [ -n "$line" ]; do
+    case $line in *=\\"*\\" | *=\\'*\\') value=\${line#*=?}; line=\${line%%=*}=\${value%?} ;; esac
+    case $line in [A-Za-z_]*=*) command export "$line" || true ;; esac
+  done <"$file"
 done`;
 
 /** Returns commands that print the server's complaint, or nothing if it accepts the configuration. */

@@ -20,7 +20,7 @@ import {
   unitOf,
 } from './layout.ts';
 import type { Package } from './package.ts';
-import { findStartProblems } from './preflight.ts';
+import { findStartProblems, findStartWarnings } from './preflight.ts';
 import { effectsOfChange, stamp } from './settings-files.ts';
 import { seedPathOf } from './signing-seed.ts';
 import { labelOf } from './ssh.ts';
@@ -164,7 +164,11 @@ export function planMachine(
     isOwned: ownership.length === 0,
     certificateReason: certificate.reason,
     starts: services.filter((it) => !facts.units[it].isRunning || !facts.units[it].isEnabled),
-    warnings: [...certificate.warnings, ...unresolved],
+    warnings: [
+      ...certificate.warnings,
+      ...findStartWarnings(target, facts.preflight),
+      ...unresolved,
+    ],
   };
 }
 

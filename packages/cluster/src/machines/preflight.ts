@@ -26,6 +26,8 @@ export interface Preflight {
   /** The processes outside `nats-server.service` that listen on one of its ports. */
   readonly portHolders: readonly PortHolder[];
   readonly natsComplaint: string | null;
+  /** A drop-in can give NATS credentials and variables that the test of its configuration lacks. */
+  readonly isNatsCustomized: boolean;
   /** The machine's present HTTPS certificates, without their key. */
   readonly httpsChain: string;
 }
@@ -87,7 +89,8 @@ export function preflightCommands(
   const orderer = `${isCustomized} || check_program cairn node | report unusable-node
 ${isCustomized} || for path in ${operatorFiles.map(quote).join(' ')}; do can_use cairn -r "$path" || printf '%s\\n' "$path"; done | report unreadable
 cat ${HTTPS_PATH} | tr -d '\\r\\n' | grep -ao -e '-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----' | report https-chain`;
-  const nats = `is_customized nats-server || check_program nats-server nats-server | report unusable-nats
+  const nats = `if is_customized nats-server; then echo yes | report nats-customized
+else check_program nats-server nats-server | report unusable-nats; fi
 ${PORT_HOLDERS}
 ${testNatsCommands(target, files)} | report nats-complaint`;
   // A machine that is planned without any service is about to receive a new orderer.
@@ -114,8 +117,23 @@ export function parsePreflight(reported: Reports): Preflight {
       };
     }),
     natsComplaint: parseNatsComplaint(reported('nats-complaint')),
+    isNatsCustomized: reported('nats-customized') !== '',
     httpsChain: reported('https-chain'),
   };
+}
+
+/** The list of users refers to no variable and no file, so a drop-in cannot explain its fault. */
+const concernsUsers = (complaint: string): boolean => complaint.includes('/nats/users.conf');
+
+const isDoubtful = ({ natsComplaint, isNatsCustomized }: Preflight): boolean =>
+  natsComplaint !== null && isNatsCustomized && !concernsUsers(natsComplaint);
+
+/** A doubtful complaint only warns. If it is right, the rollout stops at the first server. */
+export function findStartWarnings(target: MachineTarget, preflight: Preflight): string[] {
+  if (!isDoubtful(preflight)) return [];
+  return [
+    `The configuration of NATS on ${labelOf(target)} could not be validated, which may be due to a drop-in of its unit: ${preflight.natsComplaint}`,
+  ];
 }
 
 /** Returns the reasons why a service would not start, or would not accept its new files. */
@@ -147,8 +165,8 @@ export function findStartProblems(
       `${label} needs port ${port} for NATS, but ${program} (${unit ?? `process ${pid}`}) listens on it. If nothing uses that program, ${remedy}.`,
     );
   }
-  if (natsComplaint !== null) {
-    const remedy = natsComplaint.includes('/nats/users.conf')
+  if (natsComplaint !== null && !isDoubtful(preflight)) {
+    const remedy = concernsUsers(natsComplaint)
       ? 'Run "cairn init" to regenerate nats/users.conf.'
       : 'Fix cairn.env or the files in nats in the cluster directory. "cairn init" regenerates nats/users.conf.';
     problems.push(`NATS on ${label} rejects the new configuration: ${natsComplaint} ${remedy}`);

@@ -17,11 +17,12 @@ const supplied = ['nats/nats-server.conf', 'nats/nats-tls.conf'].map((name) => [
 ]);
 const release: Package = { path: '', version: '', prefix: '', files: Object.fromEntries(supplied) };
 
-function complaintAbout(clusterDir: ClusterDirectory): string | null {
+/** `dropInFile` is the environment file of a drop-in, which a stand-in for `systemctl` reports. */
+function complaintAbout(clusterDir: ClusterDirectory, dropInFile = ''): string | null {
   const root = join(temporaryFolder(), 'copy');
   const commands = testNatsCommands(target, filesOf(clusterDir, target, release, 'other'), root);
   const output = execFileSync('sh', ['-eu'], {
-    input: commands,
+    input: `systemctl() { case $* in *EnvironmentFiles*) echo '${dropInFile}' ;; esac; }\n${commands}`,
     env: { PATH: `${dirname(findNatsServer())}:${process.env.PATH}` },
     stdio: 'pipe',
   });
@@ -45,6 +46,14 @@ describe.skipIf(process.platform !== 'linux')("the machine's NATS server", () =>
     const clusterDir = copyDirectory();
     appendFileSync(clusterDir.sharedEnvironment, 'NATS_ROUTES=[nats://a.invalid:62x2]\n');
     expect(complaintAbout(clusterDir)).toContain('62x2');
+  });
+
+  test.each(['100', '"100"', "'100'"])("reads %s in a drop-in's file as systemd does", (value) => {
+    const clusterDir = copyDirectory();
+    const dropInFile = join(clusterDir.directory, 'site');
+    writeFileSync(dropInFile, `SUBSCRIPTIONS=${value}\n`);
+    appendFileSync(clusterDir.natsUsers, '\nmax_subscriptions: $SUBSCRIPTIONS\n');
+    expect(complaintAbout(clusterDir, dropInFile)).toBeNull();
   });
 
   test('finds a file by its absolute path before that file is deployed', () => {

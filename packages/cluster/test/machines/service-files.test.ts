@@ -6,7 +6,11 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { type ClusterDirectory, clusterDirectoryAt } from '../../src/directory/paths.ts';
 import { checkSettings, variablesIn } from '../../src/machines/environment.ts';
 import { filesOf } from '../../src/machines/layout.ts';
-import { findStartProblems, parsePreflight } from '../../src/machines/preflight.ts';
+import {
+  findStartProblems,
+  findStartWarnings,
+  parsePreflight,
+} from '../../src/machines/preflight.ts';
 import {
   checkServiceFiles,
   findAuthorityKeyProblems,
@@ -125,6 +129,37 @@ test('an organization must be exported before its NATS server can start', async 
   expect(() => checkServiceFiles(clusterDir, [{ ...target, name: 'acme-1' }], null)).toThrow(
     /cairn organization export/,
   );
+});
+
+test.each([
+  ['a missing file', 'refused', 'open /run/credentials/ws.key: no such file', ''],
+  [
+    'a missing file beside a drop-in',
+    'warned of',
+    'open /run/credentials/ws.key: no such file',
+    'yes',
+  ],
+  [
+    'a damaged user list beside a drop-in',
+    'refused',
+    '/etc/cairn/nats/users.conf:2: expected a key',
+    'yes',
+  ],
+])('%s is %s', (_, outcome, complaint, dropIn) => {
+  const reports: Record<string, string> = {
+    'nats-complaint': complaint,
+    'nats-customized': dropIn,
+  };
+  const preflight = parsePreflight((name) => reports[name] ?? '');
+  const findings = {
+    refused: findStartProblems(target, preflight, [], false),
+    'warned of': findStartWarnings(target, preflight),
+  };
+  expect(findings).toEqual({
+    refused: [],
+    'warned of': [],
+    [outcome]: [expect.stringContaining(complaint)],
+  });
 });
 
 test('the key of another authority cannot issue certificates', () => {
