@@ -7,7 +7,8 @@
 import type { ChannelStatus, MemberStatus } from '@cairn/client/administration';
 import { hasProblem, hasReported } from '@cairn/client/internal';
 
-const NOT_APPLICABLE = 'Do not run "cairn recover"';
+/** Quotes no command, because a hurried reader runs every command that the advice quotes. */
+const NOT_APPLICABLE = 'Do not recover the channel';
 
 function isKnownToHaveData(status: ChannelStatus, member: MemberStatus): boolean {
   const { name, state, fence } = member;
@@ -31,5 +32,5 @@ export function adviseOnRecovery(status: ChannelStatus): string | null {
     missing.length === 1
       ? `${names} has permanently lost its`
       : `${lostMin < missing.length ? `at least ${lostMin}` : 'all'} of ${names} have permanently lost their`;
-  return `Recovery applies only if ${subject} data: see "Recover from quorum loss" in docs/operations/recover.md. ${NOT_APPLICABLE} while they may only be stopped or cut off, because it abandons the blocks that only they have.`;
+  return `Recovery applies only if ${subject} data: see "Recover from quorum loss" in docs/operations/recover.md. ${NOT_APPLICABLE} while they may only be stopped or cut off, because that abandons the blocks that only they have.`;
 }

@@ -259,7 +259,7 @@ describe('a channel', () => {
       ['is in an election', 'candidate', [describeProblem('NO_LEADER', '')]],
     ])('must not be recovered if the second of three voters %s', (_, state, problems) => {
       const remedy = remedyFor(['follower', state, 'down'], ...problems);
-      expect(remedy).toContain('Do not run "cairn recover": ');
+      expect(remedy).toContain('Do not recover the channel: ');
       expect(remedy).not.toContain('Recovery applies');
     });
   });
