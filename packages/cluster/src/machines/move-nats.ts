@@ -98,7 +98,7 @@ function requireEnoughServers(clusterDir: ClusterDirectory, former: Machine, mac
   );
 }
 
-/** The key would let whoever gets the machine open a route, which bypasses all permissions. */
+/** Destroys the TLS key, because it authenticates routes, and a route bypasses all permissions. */
 const STOP_SERVER = `systemctl disable --quiet --now nats-server || ! systemctl cat nats-server >/dev/null 2>&1
 ! systemctl is-active --quiet nats-server || fail 'nats-server is still running.'
 [ ! -e ${TLS_KEY_PATH} ] || shred -u ${TLS_KEY_PATH}
