@@ -1,5 +1,5 @@
 /** The API for applications that verify blocks and proofs themselves. It also runs in browsers. */
-export type { ProofSignature, VerifiedProof } from '@cairn/ledger';
+export type { AttributedWriter, ProofSignature, VerifiedProof } from '@cairn/ledger';
 export * from './compat/verification-exports.ts';
 export { ChannelPin } from './pin.ts';
 export type * from './supporting-types/verification.ts';

@@ -65,6 +65,7 @@ export type LedgerErrorCode =
   | 'BAD_EVIDENCE'
   | 'BAD_POLICY'
   | 'POLICY_NOT_MET'
+  | 'BAD_WRITER_LIST'
   // An invariant of this package was violated, which indicates a bug.
   | 'ASSERTION';
 

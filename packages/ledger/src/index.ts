@@ -19,6 +19,7 @@ export * from './certified/quorum.ts';
 export * from './certified/tile-writer.ts';
 export * from './certified/trust.ts';
 export * from './certified/verify-proof.ts';
+export * from './certified/writer-list.ts';
 export * from './compat/first-changes.ts';
 export * from './compat/first-config.ts';
 export * from './config/approvals.ts';

@@ -28,10 +28,16 @@ import {
   type TrustInput,
 } from '../given-file.ts';
 import { clip, tick } from '../terminal/present.ts';
+import { warningLine } from '../terminal/terminal.ts';
+import {
+  type AuthorInput,
+  authorFacts,
+  authorWarnings,
+  readOrganizations,
+  requireWriter,
+} from './author.ts';
 
-export interface ProofInput extends TrustInput {
-  /** The directory of the local cluster, if there is one. */
-  readonly dir: string;
+export interface ProofInput extends TrustInput, AuthorInput {
   readonly signatures?: number | undefined;
   readonly witnesses?: readonly string[] | undefined;
   readonly policy?: string | undefined;
@@ -98,7 +104,9 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
   if (genesis === undefined) throw genesisMissingError(proof, input.dir);
   const state = readStateFile(input.state);
   const options = { genesis: readGenesis(genesis).bytes, witnesses, crypto: nodeCrypto };
+  const organizations = readOrganizations(input);
   const given = {
+    ...(organizations.texts.length > 0 && { organizations: organizations.texts }),
     ...(signatures !== undefined && { signatures }),
     ...(state && { state }),
     ...(policy !== undefined && { policy: readPolicy(policy).text }),
@@ -109,6 +117,7 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
   } catch (error) {
     throw withAdvice(error, path, proof, input);
   }
+  requireWriter(found, input);
   const { id, index, block, channel } = found;
   const payload = Buffer.from(found.payload).toString('base64');
   const facts = factsOf(found, policy).map(
@@ -117,6 +126,7 @@ export function verifyProofFile(path: string, input: ProofInput): Result {
   return {
     json: { valid: true, ...found, payload },
     text: [`${tick} ${id} is transaction ${index} of block ${block} of ${channel}.`, ...facts],
+    notes: [...organizations.warnings, ...authorWarnings(found)].map(warningLine),
   };
 }
 
@@ -176,12 +186,12 @@ function factsOf(
   proof: VerifiedProof,
   policy?: string,
 ): (readonly [name: string, value: string])[] {
-  const { payload, author, voters, witnesses, channelId } = proof;
+  const { payload, voters, witnesses, channelId } = proof;
   const names = [...voters, ...witnesses].map(({ name }) => name.replace(/^cairn\//, ''));
   const caveat = proof.witnessedAtMs === null ? ', but without relying on an outside witness' : '';
   return [
     ['payload', payloadText(payload)],
-    ...(author === null ? [] : [['author', author] as const]),
+    ...authorFacts(proof),
     ['time', timeText(proof)],
     ['signed by', names.join(', ') || 'nobody'],
     ...(policy === undefined ? [] : [['policy', `${policy} is met${caveat}`] as const]),

@@ -36,6 +36,7 @@ import { cairnError } from '@cairn/transport/errors';
 import { rejectConditions } from '../compat/released-options.ts';
 import { requireTransactionBytes } from '../require-bytes.ts';
 import { unverified } from './fork-error.ts';
+import { readWriterLists } from './organization-files.ts';
 
 /** A witness, identified by its verifier key (`name+id+base64`). */
 export interface Witness {
@@ -72,6 +73,8 @@ export interface VerifyProofOptions {
     readonly author?: Uint8Array;
     readonly signature?: Uint8Array;
   };
+  /** The texts of organizations' public files. The result's `writer` then names the author. */
+  readonly organizations?: readonly string[];
   /** Defaults to the portable JavaScript implementation. */
   readonly crypto?: Crypto;
 }
@@ -83,6 +86,7 @@ export const PROOF_OPTIONS: readonly (keyof VerifyProofOptions)[] = [
   'witnesses',
   'policy',
   'transaction',
+  'organizations',
   'crypto',
 ];
 
@@ -101,6 +105,7 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
     witnesses = [],
     policy,
     transaction,
+    organizations,
     crypto = nobleCrypto,
   }: VerifyProofOptions = Object(options);
   requireInput(typeof proof === 'string', 'proof must be the text of a .tlog-proof file');
@@ -114,12 +119,14 @@ export function verifyProof(proof: string, options: VerifyProofOptions): Verifie
   requireInput(Array.isArray(witnesses), 'witnesses must be an array of keys');
   const isText = policy === undefined || typeof policy === 'string';
   requireInput(isText, 'policy must be the text of a policy file');
+  const writerLists = organizations && readWriterLists(crypto, organizations).lists;
   return verifyOrThrow('The proof is not valid', () =>
     checkProof(proof, {
       crypto,
       genesis,
       signatures,
       policy,
+      writerLists,
       witnesses: witnesses.map((each) => requireWitnessKey(crypto, each)),
       transaction: transaction && toLedgerTransaction(transaction),
       state: state == null ? undefined : parseState(crypto, first, state),

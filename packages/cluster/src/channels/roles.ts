@@ -15,6 +15,7 @@ import {
 import { knownOrganizations, type Organization, ownerOf } from '../directory/organizations.ts';
 import { organizationOf } from '../directory/own-organization.ts';
 import type { ClusterDirectory } from '../directory/paths.ts';
+import { type KnownWriter, knownWriters } from '../directory/writers.ts';
 import { readAllChannelStates } from './inventory.ts';
 import { isForeignOrderer } from './member-keys.ts';
 import { participantsOf } from './plan.ts';
@@ -25,6 +26,7 @@ import {
   ELECTION_WAIT_MS,
   unconfirmedError,
 } from './state.ts';
+import { findStrayWriters, writerRemoval } from './writer-policy.ts';
 
 /** Whether this directory has verified the ledger's removal, or the view itself proves it. */
 export function isRemovedLedger(state: ChannelState, clusterDir: ClusterDirectory): boolean {
@@ -126,25 +128,42 @@ export async function findRemainingRoles(organization: Organization, connection:
   const states = all.filter((state) => !isForeignOutage(state, clusterDir));
   const known = states.filter((state) => state.kind !== 'unknown');
   const unconfirmed = states.filter((state) => state.kind !== 'confirmed');
-  const organizations = knownOrganizations(clusterDir);
+  const [organizations, writers] = [knownOrganizations(clusterDir), knownWriters(clusterDir)];
+  const own = writers.filter((writer) => writer.organization === organization.name);
   return {
     remaining: [
-      ...known.flatMap(({ config }) => describeRoles(organization, config)),
+      ...known.flatMap(({ config }) => describeRoles(organization, own, config)),
       ...unconfirmed.map((state) => unconfirmedError(state).message),
     ],
     /** These keys may be anyone's, so they call for a warning but not for a prompt. */
-    unowned: known.flatMap(({ channel, config }) =>
-      describeUnownedAdministrators(channel, config.policies.admins?.keys ?? [], organizations),
-    ),
+    unowned: known.flatMap(({ channel, config }) => [
+      ...describeUnownedAdministrators(channel, config.policies.admins?.keys ?? [], organizations),
+      ...findStrayWriters(config, organizations, writers)
+        .filter((stray) => own.every(({ key }) => key !== stray.key))
+        .map(({ problem, remedy }) => `${problem} ${remedy}`),
+    ]),
   };
 }
 
-function describeRoles(organization: Organization, config: ChannelConfig): string[] {
-  const { admins, writers } = config.policies;
-  const isListed = (keys: readonly string[] = []) =>
-    keys.some((key) => ownerOf([organization], key));
+function describeRoles(
+  organization: Organization,
+  own: readonly KnownWriter[],
+  config: ChannelConfig,
+): string[] {
+  const { channel, policies } = config;
+  const isOwnKey = (key: string) => ownerOf([organization], key) !== null;
   const roles = participantsOf(config).filter((name) => name.startsWith(`${organization.name}-`));
-  if (isListed(admins?.keys)) roles.push(`the administrator of ${organization.name}`);
-  if (isListed(writers?.keys)) roles.push(`a writer key of ${organization.name}`);
-  return roles.length === 0 ? [] : [`${config.channel} still lists ${roles.join(' and ')}.`];
+  if (policies.admins?.keys.some(isOwnKey)) roles.push(`the administrator of ${organization.name}`);
+  const writers = (policies.writers?.keys ?? []).flatMap(
+    (key) => own.find((writer) => writer.key === key)?.name ?? (isOwnKey(key) ? key : []),
+  );
+  const removal = writerRemoval(organization.name, channel);
+  return [
+    ...(roles.length === 0 ? [] : [`${channel} still lists ${roles.join(' and ')}.`]),
+    ...(writers.length === 0
+      ? []
+      : [
+          `${channel} still accepts transactions from ${[...new Set(writers)].join(', ')}. To end that, run ${removal}.`,
+        ]),
+  ];
 }

@@ -33,6 +33,10 @@ function sectionSchema<Section>(rows: NumericSection): z.ZodType<Section> {
 
 export const keySchema = z.string().regex(/^U[A-Z2-7]{55}$/, 'must be a public signing key (U...)');
 
+const writerSchema = z
+  .string()
+  .regex(/^(U[A-Z2-7]{55}|[a-z][a-z0-9-]{0,62})$/, 'must be a name or a public signing key (U...)');
+
 const memberSchema = z.union([
   nameSchema,
   z.strictObject({
@@ -79,7 +83,12 @@ const channelFileSchema = z.strictObject({
         .describe('Accept only configuration changes signed by these administrators.'),
       writers: z
         .strictObject({
-          keys: z.array(keySchema).min(1).describe('Public signing keys of authors.'),
+          keys: z
+            .array(writerSchema)
+            .min(1)
+            .describe(
+              "Public signing keys of authors, or names of users or of organizations' writers.",
+            ),
         })
         .optional()
         .describe('Accept only transactions signed by these authors.'),

@@ -11,6 +11,7 @@ import {
   type ChannelSettings,
   decodeGenesis,
   initialSettings,
+  isName,
   LedgerError,
   nobleCrypto,
   parseChannelName,
@@ -31,13 +32,39 @@ import { type ChannelFile, invalidFile } from './channel-file.ts';
 import { forgetConsent } from './consent.ts';
 import { signingKeyOf } from './keys.ts';
 import { knownOrganizations, ordererKeyOf } from './organizations.ts';
+import { organizationOf } from './own-organization.ts';
 import type { ClusterDirectory } from './paths.ts';
+import { knownWriters, resolveWriters } from './writers.ts';
 
 export const invalidDefinition = (channel: string, sentence: string): CommandError =>
   invalidFile(`The definition of channel ${channel} is invalid: ${sentence}.`);
 
 /**
- * Resolves a definition's members. Signing keys that the definition omits come from `keyOf`, or
+ * `cairn up` reads every definition at each start, even after a user that it names was removed or
+ * given a new key. Such a name stands for a key in the genesis block that no user has any more.
+ */
+function withOriginalKeys(clusterDir: ClusterDirectory, channel: string, names: readonly string[]) {
+  const path = clusterDir.genesis(channel);
+  // An organization may replace a saved genesis block with a new proposal.
+  if (!existsSync(path) || organizationOf(clusterDir) !== null) return names;
+  const original = readGenesisConfig(path).policies.writers?.keys ?? [];
+  const present = knownWriters(clusterDir).filter(({ key }) => original.includes(key));
+  const orphans = original.filter(
+    (key) => !names.includes(key) && present.every((writer) => writer.key !== key),
+  );
+  const isOrphaned = (name: string) =>
+    isName(name) && present.every((writer) => writer.name !== name);
+  return names.map((name) => (isOrphaned(name) ? (orphans.shift() ?? name) : name));
+}
+
+function resolveWriterNames(clusterDir: ClusterDirectory, channel: string, names: string[]) {
+  if (!names.some(isName)) return names;
+  const entries = withOriginalKeys(clusterDir, channel, names);
+  return resolveWriters(clusterDir, entries, (reason) => invalidDefinition(channel, reason));
+}
+
+/**
+ * Resolves a definition's members and writers. Signing keys that the definition omits come from `keyOf`, or
  * else from the cluster directory and its organization files.
  */
 export function resolveDefinition(
@@ -46,8 +73,11 @@ export function resolveDefinition(
   orderers: readonly string[],
   keyOf: (name: string) => string | undefined = () => undefined,
 ): ChannelWish {
-  const given = Object.entries(written).filter(([, policy]) => policy !== undefined);
-  const policies = Object.fromEntries(given);
+  const { admins, writers } = written;
+  const policies = {
+    ...(admins && { admins }),
+    ...(writers && { writers: { keys: resolveWriterNames(clusterDir, channel, writers.keys) } }),
+  };
   const organizations = knownOrganizations(clusterDir);
   const knownKeyOf = (name: string) =>
     keyOf(name) ?? signingKeyOf(clusterDir, name) ?? ordererKeyOf(organizations, name) ?? undefined;

@@ -2,14 +2,18 @@
  * The public file that organizations exchange. Its administrator signs the content, which exposes
  * damage, and authenticates later versions to everyone who has compared the fingerprint once.
  */
-import { createHash, X509Certificate } from 'node:crypto';
+import { X509Certificate } from 'node:crypto';
 import {
   canonicalJson,
   checkPublicKey,
   decodeKey,
+  formatWriterList,
   LedgerError,
+  organizationFingerprint,
+  parseWriterList,
   type Signer,
   utf8,
+  type WriterList,
 } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { nameSchema, parseYamlFile, readTextOrFail, verificationFailed } from '@cairn/toolkit';
@@ -47,10 +51,13 @@ const fileSchema = z.strictObject({
   signature: z.string().regex(/^[0-9a-f]{128}$/, 'must be 128 hexadecimal digits'),
 });
 
-export type OrganizationFile = z.output<typeof fileSchema>;
+export type OrganizationFile = z.output<typeof fileSchema> & {
+  /** Has its own signature. Files from release 0.14 and earlier have no list. */
+  readonly writerList?: WriterList;
+};
 type Content = Omit<OrganizationFile, 'signature'>;
 
-const signedBytes = (content: Content): Uint8Array =>
+const signedBytes = ({ writerList: _, ...content }: Content): Uint8Array =>
   utf8(`cairn-organization-v1\0${canonicalJson(content)}`);
 
 export const signOrganization = (content: Content, signer: Signer): OrganizationFile => ({
@@ -58,13 +65,19 @@ export const signOrganization = (content: Content, signer: Signer): Organization
   signature: Buffer.from(signer.sign(signedBytes(content))).toString('hex'),
 });
 
-export const organizationText = (file: OrganizationFile): string =>
-  `# The public keys and addresses of ${file.name}, for "cairn organization add". Do not edit.\n${stringify(file, { lineWidth: 0 })}`;
+/** The list of writers comes first, so that a file that is cut off cannot lose only that list. */
+export const organizationText = ({ writerList, ...fields }: OrganizationFile): string =>
+  [
+    `# The public keys and addresses of ${fields.name}, for "cairn organization add". Do not edit.\n`,
+    writerList === undefined ? '' : formatWriterList(writerList),
+    stringify(fields, { lineWidth: 0 }),
+  ].join('');
 
 /** Reads and verifies a file. `remedy` ends the message of every error. */
 export function readOrganizationFile(path: string, remedy: string): OrganizationFile {
   const invalid = (fault: string) => verificationFailed(`${fault}\n${remedy}`);
-  const file = parseYamlFile(path, readTextOrFail(path), fileSchema, invalid);
+  const text = readTextOrFail(path);
+  const file = parseYamlFile(path, text, fileSchema, invalid);
   const { signature, ...content } = file;
   const key = decodeKey(content.administrator);
   const isSigned =
@@ -73,14 +86,21 @@ export function readOrganizationFile(path: string, remedy: string): Organization
     nodeCrypto.createVerifier(key).verify(signedBytes(content), Buffer.from(signature, 'hex'));
   if (!isSigned) throw invalid(`${path} was edited or damaged: its signature does not match.`);
   const foreign = Object.keys(content.orderers).find((it) => !it.startsWith(`${content.name}-`));
-  if (foreign === undefined) return file;
-  throw invalid(`${path} lists ${foreign}, whose name does not start with "${content.name}-".`);
+  if (foreign !== undefined) {
+    throw invalid(`${path} lists ${foreign}, whose name does not start with "${content.name}-".`);
+  }
+  const writerList = parseWriterList(nodeCrypto, text);
+  if (writerList === null) return file;
+  if (writerList instanceof LedgerError) {
+    throw invalid(`${path} was edited or damaged: ${writerList.message}.`);
+  }
+  const isSameExport =
+    writerList.organization === file.name &&
+    writerList.administrator === file.administrator &&
+    writerList.exportedAtMs === Date.parse(file.exportedAt);
+  if (isSameExport) return { ...file, writerList };
+  throw invalid(`${path} was edited: its list of writers comes from another file.`);
 }
 
-/** Identifies an organization in 128 bits that are easy to read aloud. Updates do not change it. */
 export const fingerprintOf = ({ name, administrator }: Pick<Content, 'name' | 'administrator'>) =>
-  createHash('sha256')
-    .update(`${name} ${administrator}`)
-    .digest('hex')
-    .slice(0, 32)
-    .replace(/.{4}(?!$)/g, '$& ');
+  organizationFingerprint(nodeCrypto, name, administrator);

@@ -3,6 +3,7 @@
  * none. NATS inboxes span the servers of all organizations, so every login has its owner's prefix.
  */
 import { existsSync } from 'node:fs';
+import { ORGANIZATION_NAME_PATTERN } from '@cairn/ledger';
 import {
   clusterMismatch,
   listFileStems,
@@ -13,10 +14,9 @@ import {
 import { z } from 'zod';
 import { administratorName, type ClusterDirectory, clientName } from './paths.ts';
 
-/** A name has no hyphen, so that no organization's prefix starts with the prefix of another. */
 export const organizationNameSchema = z
   .string()
-  .regex(/^[a-z][a-z0-9]{0,31}$/, 'must be up to 32 of a-z and 0-9, and begin with a letter');
+  .regex(ORGANIZATION_NAME_PATTERN, 'must be up to 32 of a-z and 0-9, and begin with a letter');
 
 /** Returns the name of the directory's organization, or null for a cluster with one owner. */
 export function organizationOf(clusterDir: ClusterDirectory): string | null {

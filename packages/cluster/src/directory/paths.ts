@@ -59,6 +59,12 @@ export function clusterDirectoryAt(path: string) {
     /** Holds the files of the added organizations, and the directory's own latest export. */
     organizationsDirectory: inside('organizations'),
     organization: (name: string) => inside('organizations', `${name}.yaml`),
+    /**
+     * Holds each organization's latest file that names its writers. It outlives the organization's
+     * removal, and release 0.14, which drops the names, does not touch it.
+     */
+    writersDirectory: inside('organizations', 'writers'),
+    writersFile: (name: string) => inside('organizations', 'writers', `${name}.yaml`),
     /** Lists the names and public keys of the applications' NATS users. */
     users: inside('users.json'),
     /** Lists the users of the REST API and the hashes of their tokens. */

@@ -1,5 +1,6 @@
 /** Exports, adds and removes organizations. Every check comes before the first write. */
 import { existsSync } from 'node:fs';
+import { signWriterList } from '@cairn/ledger';
 import { withoutSpaces } from '@cairn/platform';
 import { removeFile, writeFile } from '@cairn/platform/files';
 import { notFound, readFileOrFail, rejected, usageError } from '@cairn/toolkit';
@@ -21,7 +22,9 @@ import { prefixInEffect } from '../directory/prefix.ts';
 import { stopProcess } from '../directory/processes.ts';
 import { readOwnAuthority, routeFiles } from '../directory/routes.ts';
 import { sortedByName, writeNatsConfiguration } from '../directory/user-lists.ts';
+import { readWritersFile, readWritersFiles, userKeys } from '../directory/writers.ts';
 import { findNatsServer } from './nats-server.ts';
+import { type ExternalWriters, nextWriterList } from './own-writers.ts';
 import { startNatsServer } from './start.ts';
 import { natsServerOf } from './users.ts';
 
@@ -38,15 +41,50 @@ export function requireOrganization(clusterDir: ClusterDirectory): string {
   );
 }
 
-/** Lists the values that no two organizations may share, each with its description. */
-const claimsOf = ({ administrator, orderers, routes, ca }: OrganizationFile) =>
+/** Lists the routes and CAs, which no two organizations may share, each with its description. */
+const claimsOf = ({ routes, ca }: OrganizationFile) =>
   new Map<string, string>([
-    ...[administrator, ...Object.values(orderers)].map((key) => [key, `the key ${key}`] as const),
     ...routes.map((route) => [route.toLowerCase(), `the route ${route}`] as const),
     ...certificatesIn(ca)
       .map(({ publicKey }) => `${publicKey.export({ type: 'spki', format: 'pem' })}`)
       .map((pem) => [pem, 'a certificate authority'] as const),
   ]);
+
+const keysOf = ({ administrator, orderers, writerList }: OrganizationFile): string[] => [
+  administrator,
+  ...Object.values(orderers),
+  ...(writerList?.writers ?? []).map(({ key }) => key),
+];
+
+/** A removed organization's claims still hold, or a newcomer could take over its transactions. */
+function requireUnclaimedKeys(clusterDir: ClusterDirectory, file: OrganizationFile): void {
+  const keys = new Set(keysOf(file));
+  const { name } = file;
+  const user = userKeys(clusterDir).find(({ key }) => key !== null && keys.has(key));
+  if (user !== undefined && name !== organizationOf(clusterDir)) {
+    throw rejected(`${name} lists the key ${user.key}, which belongs to your user ${user.name}.`);
+  }
+  for (const other of [
+    ...readOrganizationFiles(clusterDir, name),
+    ...readWritersFiles(clusterDir, name),
+  ]) {
+    const key = keysOf(other).find((each) => keys.has(each));
+    if (key === undefined) continue;
+    const remedy = existsSync(clusterDir.organization(other.name))
+      ? 'Each organization needs its own.'
+      : `${other.name} was removed. If the key was never its own, delete ${clusterDir.writersFile(other.name)}.`;
+    throw rejected(`${name} and ${other.name} both list the key ${key}. ${remedy}`);
+  }
+}
+
+/** Keeps the earlier names if a file has none, unless another key has signed them. */
+function storeWriters(clusterDir: ClusterDirectory, file: OrganizationFile): void {
+  const path = clusterDir.writersFile(file.name);
+  if (file.writerList !== undefined) writeFile(path, organizationText(file));
+  else if (readWritersFile(clusterDir, file.name)?.administrator !== file.administrator) {
+    removeFile(path);
+  }
+}
 
 /** Stores the file of the organization `name`, or deletes it if `file` is null. */
 async function storeOrganizationFile(
@@ -56,6 +94,7 @@ async function storeOrganizationFile(
 ): Promise<OrganizationChange> {
   const cluster = requireClusterFile(clusterDir);
   const others = readOrganizationFiles(clusterDir, name);
+  if (file !== null) requireUnclaimedKeys(clusterDir, file);
   for (const other of others) {
     const taken = claimsOf(other);
     const [, claim] = [...(file ? claimsOf(file) : [])].find(([value]) => taken.has(value)) ?? [];
@@ -79,7 +118,10 @@ async function storeOrganizationFile(
   try {
     await withFileLock(clusterDir, () => {
       if (file === null) removeFile(clusterDir.organization(name));
-      else writeFile(clusterDir.organization(name), organizationText(file));
+      else {
+        storeWriters(clusterDir, file);
+        writeFile(clusterDir.organization(name), organizationText(file));
+      }
       writeNatsConfiguration(clusterDir, cluster, prefixInEffect(clusterDir, cluster));
     });
   } finally {
@@ -91,11 +133,12 @@ async function storeOrganizationFile(
 const storedFile = (clusterDir: ClusterDirectory, name: string) =>
   readOrganizationFiles(clusterDir).find((file) => file.name === name);
 
-/** Signs the directory's current orderers and CA. `routes` defaults to the previous export's. */
+/** Signs the directory's current orderers, writers and CA. `routes` defaults to the previous export's. */
 export function exportOrganization(
   clusterDir: ClusterDirectory,
   given: readonly string[] | undefined,
   out: string,
+  external: ExternalWriters = {},
 ) {
   const name = requireOrganization(clusterDir);
   return withProcessLock(clusterDir, async () => {
@@ -104,7 +147,8 @@ export function exportOrganization(
     if (routes.length === 0) {
       throw usageError('--route is missing: the first export needs your NATS server as HOST:PORT.');
     }
-    const { administrator, orderers } = knownOrganizations(clusterDir)[0]!;
+    const own = knownOrganizations(clusterDir)[0]!;
+    const { administrator, orderers } = own;
     const [signer] = loadSigners({ signWith: undefined }, clusterDir);
     if (signer === undefined) {
       throw notFound(
@@ -117,7 +161,11 @@ export function exportOrganization(
     const exportedMs = Math.max(Date.now(), before ? Date.parse(before.exportedAt) + 1 : 0);
     const exportedAt = new Date(exportedMs).toISOString();
     const content = { name, exportedAt, prefix, administrator, orderers, routes, ca };
-    const file = signOrganization(content, signer);
+    const writerList = signWriterList(
+      nextWriterList(clusterDir, own, exportedMs, external),
+      signer,
+    );
+    const file = signOrganization({ ...content, writerList }, signer);
     const change = await storeOrganizationFile(clusterDir, name, file);
     writeFile(out, organizationText(file));
     return { file, ...change };
@@ -162,11 +210,13 @@ export function addOrganization(
         `${path} was exported at ${file.exportedAt}, but you have already added a later file of ${name}, from ${before.exportedAt}.`,
       );
     }
-    return {
-      file,
-      isNew: before === undefined,
-      ...(await storeOrganizationFile(clusterDir, name, file)),
-    };
+    const listed = () => readWritersFile(clusterDir, name)?.writerList?.writers ?? [];
+    const listedBefore = listed();
+    const change = await storeOrganizationFile(clusterDir, name, file);
+    const kept = new Set(listed().map((writer) => `${writer.name} ${writer.key}`));
+    /** Cairn never drops or renames a key, so the owner has lost its records or denies the key. */
+    const dropped = listedBefore.filter((writer) => !kept.has(`${writer.name} ${writer.key}`));
+    return { file, isNew: before === undefined, dropped, ...change };
   });
 }
 

@@ -52,6 +52,7 @@ import {
   trustGenesis,
   walkHandovers,
 } from './trust.ts';
+import { findEndorser, type Writer, type WriterList, writersByKey } from './writer-list.ts';
 
 const invalidProof = errorsOf('FALSE_PROOF');
 const alteredError = (why: string): LedgerError => alteredProof('FALSE_PROOF', why);
@@ -66,6 +67,16 @@ export interface ProofOptions {
   /** The text of a C2SP `tlog-policy`, which applies in addition to the voters' majority. */
   readonly policy?: string | undefined;
   readonly transaction?: Transaction | undefined;
+  readonly writerLists?: readonly WriterList[] | undefined;
+}
+
+/** The writer of a proven transaction, and what ties its organization's file to the ledger. */
+export interface AttributedWriter extends Writer {
+  /**
+   * The organization's orderer that endorses the file's administrator, and the verified config block
+   * that lists this orderer. If null, anyone could have written the file, so confirm `fingerprint`.
+   */
+  readonly endorsedBy: { readonly orderer: string; readonly block: number } | null;
 }
 
 /** The signer and the time of a valid signature on a checkpoint. */
@@ -99,6 +110,8 @@ export interface VerifiedProof {
   readonly payload: Uint8Array;
   /** The author's key (`U...`) if the transaction has a valid signature; otherwise null. */
   readonly author: string | null;
+  /** Present if organizations' files were given. Null if none of them names the author. */
+  readonly writer?: AttributedWriter | null;
   /** Number of blocks that the checkpoint covers. */
   readonly height: number;
   readonly voters: readonly ProofSignature[];
@@ -120,7 +133,7 @@ export const checkProof = (text: string, options: ProofOptions): VerifiedProof |
   attempt(() => check(text, options));
 
 function check(text: string, options: ProofOptions): VerifiedProof {
-  const { crypto, genesis, state } = options;
+  const { crypto, genesis, state, writerLists } = options;
   const first = orThrow(trustGenesis(crypto, genesis));
   const policy = options.policy === undefined ? null : orThrow(parsePolicy(crypto, options.policy));
   const proof = orThrow(parseProof(crypto, text));
@@ -135,6 +148,9 @@ function check(text: string, options: ProofOptions): VerifiedProof {
   const trusts = [first, state?.trust ?? first, certified.trust];
   const { id, payload, author } = transaction;
   const isSigned = authorsOf(crypto).isSigned(transaction, first.channelId);
+  const authorKey = author && isSigned ? encodeKey(author) : null;
+  // With a trusted state, keys that were replaced earlier can endorse nothing either.
+  const anchors = [state?.trust ?? first, certified.trust];
   return {
     channel: first.config.channel,
     channelId: toHex(first.channelId),
@@ -142,12 +158,29 @@ function check(text: string, options: ProofOptions): VerifiedProof {
     ...position,
     existedAtMs: existedAtMs(certified),
     payload,
-    author: author && isSigned ? encodeKey(author) : null,
+    author: authorKey,
+    ...(writerLists && { writer: attribute(crypto, authorKey, writerLists, anchors) }),
     height: checkpoint.size,
     voters: certified.cosignatures.map(signatureOf),
     ...checkWitnesses(options, policy, checkpoint, trusts),
     restsOn: certified.weakest && keysIn(certified.weakest),
   };
+}
+
+function attribute(
+  crypto: Crypto,
+  author: string | null,
+  lists: readonly WriterList[],
+  trusts: readonly Trust[],
+): AttributedWriter | null {
+  const writer = author === null ? undefined : orThrow(writersByKey(crypto, lists)).get(author);
+  if (writer === undefined) return null;
+  const list = lists.find(({ organization }) => organization === writer.organization)!;
+  for (const { config, number: block } of trusts) {
+    const orderer = findEndorser(crypto, list, config);
+    if (orderer !== null) return { ...writer, endorsedBy: { orderer, block } };
+  }
+  return { ...writer, endorsedBy: null };
 }
 
 export interface IncludedTransaction {

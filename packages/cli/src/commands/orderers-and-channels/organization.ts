@@ -4,7 +4,10 @@ import {
   exportOrganization,
   findRemainingRoles,
   fingerprintOf,
+  isPublicKey,
+  type KnownWriter,
   knownOrganizations,
+  knownWriters,
   type Organization,
   type OrganizationChange,
   readOrganizationFiles,
@@ -14,6 +17,7 @@ import {
   requireOrganization,
   routeSchema,
 } from '@cairn/cluster';
+import { isName } from '@cairn/ledger';
 import { describeFailure, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
@@ -34,6 +38,15 @@ import { typedCommand } from '../../framework/typed-commands.ts';
 import { factTable, tick } from '../../terminal/present.ts';
 import { warningLine } from '../../terminal/terminal.ts';
 
+const externalWriter = z
+  .string()
+  .transform((text) => text.split('='))
+  .refine(
+    ([name = '', key = '', ...extra]) => isName(name) && isPublicKey(key) && extra.length === 0,
+    'must be NAME=KEY, with a public signing key (U...)',
+  )
+  .transform(([name = '', key = '']) => ({ name, key }));
+
 const schema = z.object({
   action: argument(
     z.enum(['export', 'add', 'list', 'remove', 'replace-key']),
@@ -47,6 +60,14 @@ const schema = z.object({
     'Comma-separated HOST:PORT at which other organizations reach your NATS servers; default: as in the previous export',
     { valueName: 'ADDRESSES' },
   ),
+  writers: option(
+    list.pipe(z.array(externalWriter)).optional(),
+    'Comma-separated NAME=KEY of writers that keep their own seeds; later exports keep them',
+    { valueName: 'WRITERS' },
+  ),
+  retire: option(list.optional(), 'Comma-separated names or keys of such writers to retire', {
+    valueName: 'WRITERS',
+  }),
   fingerprint: text('Reject the file unless it has this fingerprint'),
   out: text('File to write', { valueName: 'FILE' }),
   yes: toggle('Skip the confirmation prompt', { alias: 'y' }),
@@ -55,11 +76,25 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-const describe = (organization: Organization & { readonly routes: readonly string[] }): string =>
+const writerLabels: Record<KnownWriter['state'], string> = {
+  current: 'writer',
+  unexported: 'not exported yet',
+  retired: 'retired',
+  removed: 'removed',
+};
+
+const writersOf = (name: string, { clusterDir }: CommandSession): KnownWriter[] =>
+  knownWriters(clusterDir).filter(({ organization }) => organization === name);
+
+const describe = (
+  organization: Organization & { readonly routes: readonly string[] },
+  writers: readonly KnownWriter[],
+): string =>
   factTable([
     ['fingerprint', fingerprintOf(organization)],
     ['administrator', organization.administrator],
     ...Object.entries(organization.orderers),
+    ...writers.map(({ name, key, state }) => [name, `${key} (${writerLabels[state]})`]),
     ['routes', organization.routes.join(', ') || 'not exported yet'],
   ]);
 
@@ -75,13 +110,23 @@ function natsNotes(
   ];
 }
 
-async function exportOwn({ route, out }: Input, session: CommandSession): Promise<Result> {
+async function exportOwn(input: Input, session: CommandSession): Promise<Result> {
+  const { route, out } = input;
   if (out === undefined)
     throw usageError('--out is missing. See "cairn organization export --help".');
-  const { file, ...change } = await exportOrganization(session.clusterDir, route, out);
+  const { file, ...change } = await exportOrganization(session.clusterDir, route, out, input);
   const json = { ...file, fingerprint: fingerprintOf(file), ...change };
   const done = `${tick} Wrote ${out}. It holds no secret: send it to every other organization.`;
-  return { json, text: [done, describe(file)], notes: natsNotes(change, session) };
+  const isEndorsed = file.writerList?.endorsements.some(
+    ({ administrator }) => administrator === file.administrator,
+  );
+  const unendorsed =
+    "No orderer's signing seed is here to endorse your administrator key, so outsiders must confirm your fingerprint. To spare them that, export once with such a seed in place.";
+  return {
+    json,
+    text: [done, describe(file, writersOf(file.name, session))],
+    notes: [...(isEndorsed ? [] : [unendorsed]), ...natsNotes(change, session)],
+  };
 }
 
 async function replaceKey({ yes, json }: Input, session: CommandSession): Promise<Result> {
@@ -111,21 +156,30 @@ async function add(path: string, input: Input, session: CommandSession): Promise
   const json = { ...file, fingerprint: fingerprintOf(file), ...change };
   const done = `${tick} ${change.isNew ? 'Added' : 'Updated'} ${file.name}.`;
   const notes = change.isNew && fingerprint === undefined ? [check] : [];
-  return { json, text: [done, describe(file)], notes: [...notes, ...natsNotes(change, session)] };
+  const dropped = change.dropped.map(({ name, key }) =>
+    warningLine(`An earlier file of ${file.name} named ${key} as ${name}, but this one does not.`),
+  );
+  return {
+    json,
+    text: [done, describe(file, writersOf(file.name, session))],
+    notes: [...notes, ...dropped, ...natsNotes(change, session)],
+  };
 }
 
-function listAll({ clusterDir }: CommandSession): Result {
+function listAll(session: CommandSession): Result {
+  const { clusterDir } = session;
   const own = requireOrganization(clusterDir);
   const files = readOrganizationFiles(clusterDir);
   const organizations = knownOrganizations(clusterDir, files).map(
     ({ name, administrator, orderers }) => {
       const { routes = [] } = files.find((file) => file.name === name) ?? {};
       const fingerprint = fingerprintOf({ name, administrator });
-      return { name, isOwn: name === own, fingerprint, administrator, orderers, routes };
+      const writers = writersOf(name, session);
+      return { name, isOwn: name === own, fingerprint, administrator, orderers, writers, routes };
     },
   );
   const sections = organizations.map(
-    (each) => `${each.name}${each.isOwn ? ' (yours)' : ''}\n${describe(each)}`,
+    (each) => `${each.name}${each.isOwn ? ' (yours)' : ''}\n${describe(each, each.writers)}`,
   );
   return { json: { organizations }, text: sections.join('\n\n') };
 }
@@ -166,12 +220,12 @@ export const organizationCommand = defineCommand({
       'write your public keys, route and CA certificate to a file',
     'cairn organization add globex.yaml': "record another organization's keys, and connect to it",
     'cairn organization list': 'show the fingerprints, keys and routes',
-    'cairn organization remove globex': 'forget its keys, and disconnect it',
+    'cairn organization remove globex': 'disconnect it, and stop trusting its keys',
     'cairn organization replace-key': 'replace your administrator key, even if it is lost',
   },
   schema,
   modes: {
-    export: ['route', 'out'],
+    export: ['route', 'out', 'writers', 'retire'],
     add: ['target', 'fingerprint', 'yes'],
     list: [],
     remove: ['target', 'yes', ...connectionOptionNames],

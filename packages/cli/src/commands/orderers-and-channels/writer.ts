@@ -1,11 +1,11 @@
 /** `cairn writer`: manages which authors can submit transactions to a channel. */
-import { existsSync } from 'node:fs';
 import {
   type ClusterDirectory,
+  describeWriter,
+  knownWriters,
   nextWriters,
-  publicKeyOf,
-  readUsers,
-  resolveSigningKeys,
+  resolveRemovedWriters,
+  resolveWriters,
 } from '@cairn/cluster';
 import type { Policies } from '@cairn/ledger';
 import { usageError } from '@cairn/toolkit';
@@ -16,10 +16,10 @@ import { policyAction, policyOptions, withPolicies } from './channel/change.ts';
 
 const schema = z.object({
   action: policyAction,
-  writers: argument(list.optional(), 'Comma-separated users in --dir or public keys (U...)', {
+  writers: argument(list.optional(), 'Comma-separated names or public keys (U...)', {
     descriptionByAction: {
       remove:
-        'Comma-separated users in --dir or public keys (U...), or "all" to let any client write',
+        'Comma-separated names, organizations or public keys (U...), or "all" to let any client write',
     },
   }),
   channel: channelOption,
@@ -28,33 +28,30 @@ const schema = z.object({
 
 type Input = z.output<typeof schema>;
 
-/** Returns the keys given on the command line, or null for "remove all". */
-function resolveWriterKeys(
-  { writers = [], action }: Input,
-  clusterDir: ClusterDirectory,
-): string[] | null {
-  if (action === 'list') return [];
-  if (writers.length === 0) {
+/** Checks the arguments before connecting, and returns the edit that they ask for. */
+function editOf(input: Input, clusterDir: ClusterDirectory): (policies: Policies) => Policies {
+  const { writers: names = [], action, channel } = input;
+  if (action === 'list') return (policies) => policies;
+  if (names.length === 0) {
     throw usageError(
       `${action} requires a user or a public key. See "cairn writer ${action} --help".`,
     );
   }
-  if (action === 'remove' && writers.join() === 'all') return null;
-  const unknown = (name: string) =>
-    `${name} is neither a public key (U followed by 55 letters and digits) nor a user with a signing key in ${clusterDir.directory}. Create a user with "cairn user add".`;
-  return resolveSigningKeys(clusterDir, writers, unknown);
-}
-
-export function userNamesByKey(clusterDir: ClusterDirectory): ReadonlyMap<string, string> {
-  const names = readUsers(clusterDir).map(({ name }) => name);
-  const known = names.filter((name) => existsSync(clusterDir.signingSeed(name)));
-  return new Map(known.map((name) => [publicKeyOf(clusterDir.signingSeed(name)), name]));
+  if (action === 'remove' && names.join() === 'all') return ({ writers: _, ...others }) => others;
+  const added =
+    action === 'add' && resolveWriters(clusterDir, names, (reason) => usageError(`${reason}.`));
+  const keysFor = added ? () => added : resolveRemovedWriters(clusterDir, names, channel);
+  return (policies) => {
+    const listed = policies.writers?.keys ?? [];
+    return { ...policies, writers: nextWriters(listed, keysFor(listed), input) };
+  };
 }
 
 function resultOf({ channel, dryRun }: Input, policies: Policies, clusterDir: ClusterDirectory) {
   const writers = policies.writers?.keys ?? null;
   const accepts = dryRun ? 'would accept' : 'accepts';
-  const names = userNamesByKey(clusterDir);
+  const known = knownWriters(clusterDir).filter(({ key }) => writers?.includes(key));
+  const names = new Map(known.map((writer) => [writer.key, describeWriter(writer)]));
   const text =
     writers === null
       ? `${channel} ${accepts} transactions from any client.`
@@ -62,7 +59,7 @@ function resultOf({ channel, dryRun }: Input, policies: Policies, clusterDir: Cl
           `${channel} ${accepts} only transactions signed by one of these keys:`,
           ...writers.map((key) => `  ${key}  ${names.get(key) ?? ''}`.trimEnd()),
         ];
-  return { json: { channel, writers, dryRun }, text };
+  return { json: { channel, writers, names: known, dryRun }, text };
 }
 
 export const writerCommand = defineCommand({
@@ -87,11 +84,7 @@ export const writerCommand = defineCommand({
     list: [],
   },
   run: async (input, session) => {
-    const keys = resolveWriterKeys(input, session.clusterDir);
-    const next = ({ writers: before, ...others }: Policies): Policies => {
-      if (keys === null) return others;
-      return { ...others, writers: nextWriters(before?.keys ?? [], keys, input) };
-    };
+    const next = editOf(input, session.clusterDir);
     const show = (policies: Policies) => resultOf(input, policies, session.clusterDir);
     return await withPolicies(input, session, next, show);
   },

@@ -8,7 +8,7 @@ import {
   type VerifiedBlock,
 } from '@cairn/client';
 import { jsonOfCommitted } from '@cairn/client/internal';
-import type { ClusterDirectory } from '@cairn/cluster';
+import { type ClusterDirectory, describeWriter, knownWriters } from '@cairn/cluster';
 import { encodeKey } from '@cairn/ledger';
 import { writeOutput } from '@cairn/platform/files';
 import { formatCount, nameSchema, notFound, usageError } from '@cairn/toolkit';
@@ -27,7 +27,6 @@ import {
 } from '../../framework/options.ts';
 import { blockView, transactionView } from '../../terminal/present.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
-import { userNamesByKey } from '../orderers-and-channels/writer.ts';
 import { printAbandoned } from './abandoned-blocks.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 20;
@@ -116,9 +115,9 @@ const blockOutput = (found: VerifiedBlock): Output => ({
 /** The name is a convenience, so a directory whose keys are unreadable must not fail the command. */
 function authorNameOf(found: CommittedTransaction, clusterDir: ClusterDirectory) {
   try {
-    return found.authorVerified
-      ? userNamesByKey(clusterDir).get(encodeKey(found.author!))
-      : undefined;
+    if (!found.authorVerified) return undefined;
+    const writer = knownWriters(clusterDir).find(({ key }) => key === encodeKey(found.author!));
+    return writer && describeWriter(writer);
   } catch {
     return undefined;
   }

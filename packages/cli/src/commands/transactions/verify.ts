@@ -67,6 +67,11 @@ const schema = z.object({
   policy: text('Require the log key and the quorum of witnesses in this policy file on --proof', {
     valueName: 'FILE',
   }),
+  organization: option(
+    list.optional(),
+    "Require one of these organizations' public files to name the author of --proof (comma-separated)",
+    { valueName: 'FILES' },
+  ),
   state: stateOption,
   ...connectionOptions,
 });
@@ -120,7 +125,7 @@ export const verifyCommand = defineCommand({
     '--data': ['genesis'],
     '--receipt': ['genesis', ...connectionOptionNames],
     '--archive': ['genesis', 'state', 'complete', 'proof'],
-    '--proof': ['genesis', 'state', 'signatures', 'witnesses', 'policy'],
+    '--proof': ['genesis', 'state', 'signatures', 'witnesses', 'policy', 'organization'],
     '--evidence': ['genesis', 'state'],
     '--postgres': ['genesis', 'state', 'schema'],
     '--genesis': [],

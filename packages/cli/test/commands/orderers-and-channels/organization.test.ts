@@ -58,7 +58,7 @@ async function expectRejected(party: string, line: string, message: RegExp): Pro
 
 /** Returns a correctly signed file of `party` with other content. */
 function resigned(party: string, changes: Partial<OrganizationFile>): string {
-  const { signature: _, ...content } = { ...fileOf(party), ...changes };
+  const { signature: _, writerList: __, ...content } = { ...fileOf(party), ...changes };
   const [signer] = loadSigners({ signWith: undefined }, clusterDirectoryAt(at(party)));
   return organizationText(signOrganization(content, signer!));
 }
