@@ -20,6 +20,7 @@ import {
 } from '@cairn/transport';
 import { checkOldBlocks, type OrdererArchives } from './archives.ts';
 import { type Finding, finding } from './finding.ts';
+import { addressOwners } from './owners.ts';
 import { adviseOnRecovery } from './recovery-advice.ts';
 import { checkSpareKey } from './spare-key.ts';
 import { findStoppedArchivers } from './stopped-archivers.ts';
@@ -36,11 +37,12 @@ export async function examineCluster(
   const listed = await surveyCurrentLedgers(connection, [], known);
   const surveyed = await omitRemovedChannels(listed, connection);
   const { asAdministrator = (work) => work(connection) } = keySources;
-  const status = await explainWrongKeys(
+  const diagnosed = await explainWrongKeys(
     await explainRemovedChannels(surveyed, connection.clusterDir, asAdministrator),
     connection,
     keySources,
   );
+  const status = addressOwners(diagnosed, connection.clusterDir);
   const withdrawn = (await describeWithdrawn(connection)).map((message) =>
     finding('cluster', 'orderers', 'ok', message),
   );

@@ -63,9 +63,18 @@ export const quotedCommand = (reader: ShellContext, command: string): string =>
 const QUOTED_COMMAND = /(?<=")cairn (?=-*[a-z])[^"\p{Cc}]+|(?<=`)cairn (?=-*[a-z])[^`\p{Cc}]+/gu;
 
 /**
+ * Ends the text before a command that someone else runs, as in `its owner runs "cairn ..."` and
+ * `Ask globex to run "cairn ..."`. Orderers of earlier releases use the same phrases.
+ */
+const FOR_SOMEONE_ELSE = /\b(owner (runs|must run)|[Aa]sk [^."`]+ to run) ["`]$/;
+
+/**
  * Applies `typedCommand` to the commands that a message quotes. Errors and remedies come from other
  * packages and from orderers, which cannot know how the user starts the CLI. Do not use this on
- * results, which can contain user data: compose those with `quotedCommand`.
+ * results, which can contain user data: compose those with `quotedCommand`. A command for someone
+ * else stays unchanged, because the reader's paths do not exist on their machine.
  */
 export const withTypedCommands = (reader: ShellContext, message: string): string =>
-  message.replace(QUOTED_COMMAND, (command) => typedCommand(reader, command));
+  message.replace(QUOTED_COMMAND, (command, at: number) =>
+    FOR_SOMEONE_ELSE.test(message.slice(0, at)) ? command : typedCommand(reader, command),
+  );

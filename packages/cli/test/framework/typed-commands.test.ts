@@ -75,3 +75,14 @@ test('suggested commands include --dir if the user specified it', () => {
   ];
   for (const command of unchanged) expect(typed(command)).toBe(command);
 });
+
+test.each([
+  'globex-1 receives no blocks until its owner runs "cairn channel join -f a.genesis".',
+  'An owner must run "cairn channel join" first.',
+  'Ask globex and initech to run "cairn doctor".',
+])('a command for someone else does not get the --dir of the reader: %s', (advice) => {
+  const reader = { environment: {}, directory: 'acme' };
+  expect(withTypedCommands(reader, `${advice} Then run "cairn status".`)).toBe(
+    `${advice} Then run "cairn status --dir acme".`,
+  );
+});

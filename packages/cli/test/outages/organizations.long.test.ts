@@ -1,6 +1,7 @@
 /** Consent, dead channels and namesakes among organizations, in virtual time. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { exitCodes } from '@cairn/platform';
+import { cairn } from '@cairn/test/support/session';
 import { expect, test } from 'vitest';
 import { withTypedCommands } from '../../src/framework/typed-commands.ts';
 import { Deployment } from './deployment.ts';
@@ -214,4 +215,37 @@ test("the command for a replacement's owner omits the reader's directory", async
   const { applied } = await replaceOnlyInitialMember();
   const shown = withTypedCommands({ environment: {}, directory: 'globex' }, applied);
   expect(shown).toMatch(/cairn channel join -f books.genesis(?! --dir)/);
+});
+
+/** Runs `status` with a --dir that differs from CAIRN_DIR, so that suggested commands need it. */
+async function statusWithDir(it: Deployment, owner: string): Promise<string> {
+  return (await it.host.drive(cairn(['status', '--dir', it.path(owner)], {}))).out;
+}
+
+test("status and doctor leave a partner's stopped orderers to that partner", async () => {
+  const it = await start();
+  it.host.kill('globex-1', 'globex-2');
+  it.wait(10_000);
+  const ask = 'Ask globex to run "cairn doctor", which shows how to repair globex-1 and globex-2.';
+  const status = await statusWithDir(it, 'acme');
+  expect(status).toContain(`Next step: ${ask}`);
+  for (const text of [status, await it.examine()]) {
+    expect(text).toContain(ask);
+    expect(text).not.toMatch(/Start the|then start the orderer/);
+  }
+  const owners = await statusWithDir(it, 'globex');
+  expect(owners).toContain('Next step: Start the members that are down.');
+  expect(owners).toContain(`Start the local cluster with "cairn up --dir ${it.path('globex')}"`);
+});
+
+test("status adds --dir to the command that gives consent only for the reader's own orderer", async () => {
+  const it = await start();
+  loseDiskAndConsent(it);
+  await it.must('orderer start acme-1');
+  it.wait(5_000);
+  const join = 'cairn channel join -f trade.genesis';
+  expect(await statusWithDir(it, 'acme')).toContain(`you run "${join} --dir ${it.path('acme')}"`);
+  const partners = await statusWithDir(it, 'globex');
+  expect(partners).toContain(`its owner runs "${join}"`);
+  expect(partners).toContain('Ask the owner of the orderer to run "cairn channel join",');
 });

@@ -33,6 +33,7 @@ import { unreportedArchiveFindings } from '../../doctor/archives.ts';
 import { firstFullDisk } from '../../doctor/cluster.ts';
 import { examineOrdererFiles } from '../../doctor/orderer.ts';
 import { examineOrganizationFiles, examinePartners } from '../../doctor/organization.ts';
+import { addressOwners } from '../../doctor/owners.ts';
 import { examineReplacements } from '../../doctor/replacements.ts';
 import { explainWrongKeys } from '../../doctor/wrong-keys.ts';
 import { defineCommand, type Result } from '../../framework/command.ts';
@@ -281,7 +282,8 @@ async function sample(session: StatusSession): Promise<ClusterStatus> {
     session.clusterDir,
     asAdministrator,
   );
-  return await explainWrongKeys(explained, session, { asAdministrator });
+  const diagnosed = await explainWrongKeys(explained, session, { asAdministrator });
+  return addressOwners(diagnosed, session.clusterDir);
 }
 
 /** Omits the channel, because the second connection would repeat the warning about a re-created one. */
