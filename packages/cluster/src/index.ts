@@ -44,7 +44,6 @@ export * from './directory/ports.ts';
 export { prefixInEffect } from './directory/prefix.ts';
 export * from './directory/processes.ts';
 export * from './directory/program.ts';
-export { readOwnAuthority } from './directory/routes.ts';
 export * from './directory/stored-data.ts';
 export type { SystemdUnit } from './directory/systemd-unit.ts';
 export * from './directory/user-lists.ts';
@@ -60,6 +59,12 @@ export * from './lifecycle/nats-server.ts';
 export * from './lifecycle/organizations.ts';
 export * from './lifecycle/readiness.ts';
 export * from './lifecycle/rotate-all.ts';
+export {
+  adviseOnAuthority,
+  adviseOnCertificate,
+  readOwnAuthority,
+  usesRouteCertificate,
+} from './lifecycle/route-certificate.ts';
 export * from './lifecycle/shared-channels.ts';
 export * from './lifecycle/start.ts';
 export * from './lifecycle/stop.ts';

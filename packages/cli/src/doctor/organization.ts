@@ -4,6 +4,8 @@ import { askOrderer, surveyChannel } from '@cairn/client/administration';
 import {
   type AsAdministrator,
   administratorName,
+  adviseOnAuthority,
+  adviseOnCertificate,
   type ChannelState,
   type ClusterDirectory,
   type Connection,
@@ -17,6 +19,7 @@ import {
   readChannelState,
   readOrganizationFiles,
   readOwnAuthority,
+  usesRouteCertificate,
 } from '@cairn/cluster';
 import { describeFailure, nullOnCairnError } from '@cairn/toolkit';
 import { certificateFileExpiresMs, certificatesExpireMs, type InfoReply } from '@cairn/transport';
@@ -31,13 +34,24 @@ export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[
   const files = readOrganizationFiles(clusterDir);
   const [own] = knownOrganizations(clusterDir, files);
   if (own === undefined) return [];
-  const remedy = 'See "Renew a certificate" in docs/guides/organizations.md.';
   const { natsCertificate: path } = clusterDir;
-  const expiries = [
-    [own.name, `The route certificate ${path}`, certificateFileExpiresMs(path)] as const,
-    ...files.map(({ name, ca }) => [name, `The CA of ${name}`, certificatesExpireMs(ca)] as const),
-  ].flatMap(([subject, what, expiresMs]) =>
-    checkExpiry({ subject, what, expiresMs, remedy }, Date.now(), 'no route can be opened'),
+  const certificate = {
+    subject: own.name,
+    what: `The route certificate ${path}`,
+    expiresMs: usesRouteCertificate(clusterDir) ? certificateFileExpiresMs(path) : Infinity,
+    remedy: adviseOnCertificate(clusterDir),
+  };
+  const authorities = files.map(({ name, ca }) => ({
+    subject: name,
+    what: `The CA of ${name}`,
+    expiresMs: certificatesExpireMs(ca),
+    remedy:
+      name === own.name
+        ? adviseOnAuthority(clusterDir)
+        : `Ask ${name} to replace its CA, and to send you its new file.`,
+  }));
+  const expiries = [certificate, ...authorities].flatMap((credential) =>
+    checkExpiry(credential, Date.now(), 'no route can be opened'),
   );
   const keys = checkOperators(clusterDir, own);
   try {
@@ -46,6 +60,7 @@ export function examineOrganizationFiles(clusterDir: ClusterDirectory): Finding[
     return [...expiries, ...keys];
   } catch (error) {
     const { message } = describeFailure(error);
+    const remedy = 'See "Renew a certificate" in docs/guides/organizations.md.';
     return [...expiries, finding('routes', own.name, 'warning', message, remedy), ...keys];
   }
 }

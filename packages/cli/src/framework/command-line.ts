@@ -114,6 +114,10 @@ function collectValues(command: Command, words: readonly Token[]): RawValues {
     if (option === undefined) throw fault(`Unknown argument: ${name}`);
     const { key, flag, kind, once } = option;
     if (value === undefined) throw fault(`--${flag} needs a value`);
+    if (option.variadic) {
+      typed[key] = words.filter((word) => word.option === option).map((word) => word.value);
+      continue;
+    }
     const isOverridable = kind === 'boolean' || (!once && OVERRIDABLE_SETTINGS.includes(key));
     if (!isOverridable && (typed[key] ?? value) !== value) {
       throw fault(`--${flag} can be given only once`);

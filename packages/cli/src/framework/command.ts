@@ -72,6 +72,8 @@ export interface OptionMeta {
   readonly formerly?: string;
   /** True for a positional argument rather than a flag. */
   readonly positional?: boolean;
+  /** True for a last argument that takes all remaining words, as an array. */
+  readonly variadic?: boolean;
   /** True if the flag cannot be overridden, although flags of this name usually can. */
   readonly once?: boolean;
   /** The key of an option that cannot be combined with this one. */

@@ -76,7 +76,11 @@ export function tokenize({ options }: Command, args: readonly string[]): Token[]
       // `--json true` means the same as `--json=true`.
       const isOfFlag = before?.value === true && !isBehindSeparator;
       if (isOfFlag && /^(true|false)$/.test(token.value)) before.value = token.value;
-      else words.push({ option: positionalArguments.shift(), name: value!, value });
+      else {
+        const [next] = positionalArguments;
+        if (!next?.variadic) positionalArguments.shift();
+        words.push({ option: next, name: value!, value });
+      }
       continue;
     }
     const { name, rawName, inlineValue } = token;

@@ -368,7 +368,7 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'orderer remove --yes': consent,
   'channel join --yes': [true, /orderer1 joined mychannel/],
   'channel join --json': [true, /"state":"active"/, '--yes'],
-  'organization --route': ['localhost:1', /no PEM certificate/],
+  'organization --route': organizations,
   'admin --replaces': ['app', /is not an administrator of mychannel/],
   'organization --fingerprint': organizations,
   'organization --out': organizations,

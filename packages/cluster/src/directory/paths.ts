@@ -37,7 +37,7 @@ export function clusterDirectoryAt(path: string) {
     /** The certificate authority of the NATS servers. Its key may be kept offline. */
     authority: inside('tls', 'ca.pem'),
     authorityKey: inside('tls', 'ca.key'),
-    /** The operator provides these two files for the routes between organizations. */
+    /** For the routes between organizations. `export` creates them, unless the operator has. */
     natsCertificate: inside('tls', 'nats.pem'),
     natsKey: inside('tls', 'nats.key'),
     /** Lists the machines of a deployment. The next eight paths belong to a deployment too. */

@@ -2,14 +2,10 @@
  * Generates the NATS routes between organizations. A route bypasses all user permissions, so a
  * server accepts one only with a certificate from the authority of a known organization.
  */
-import { createPrivateKey, type X509Certificate } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { isIP } from 'node:net';
-import { readTextOrFail, usageError } from '@cairn/toolkit';
-import { certificatesIn, type OrganizationFile } from './organization-file.ts';
+import type { OrganizationFile } from './organization-file.ts';
 import type { ClusterDirectory } from './paths.ts';
 
-const hostOf = (route: string): string => route.replace(/^\[|\]?:\d+$/g, '');
+export const hostOf = (route: string): string => route.replace(/^\[|\]?:\d+$/g, '');
 
 /** Returns the path and content of each file that a NATS server needs for its routes. */
 export const routeFiles = (
@@ -51,38 +47,4 @@ cluster: {
   }
 }
 `;
-}
-
-/** Returns the CA certificates, after checking that other servers will accept the one at `route`. */
-export function readOwnAuthority(clusterDir: ClusterDirectory, route: string): string {
-  const { authority, natsCertificate, natsKey } = clusterDir;
-  const invalid = (fault: string) =>
-    usageError(`${fault}. See "Set up each organization" in docs/guides/organizations.md.`);
-  const read = (path: string) => {
-    const certificates = existsSync(path) ? certificatesIn(readTextOrFail(path)) : [];
-    if (certificates.length === 0) throw invalid(`There is no PEM certificate in ${path}`);
-    const expired = certificates.find(({ validTo }) => Date.parse(validTo) < Date.now());
-    if (expired !== undefined) throw invalid(`${path} expired on ${expired.validTo}`);
-    return certificates;
-  };
-  const [authorities, chain] = [read(authority), read(natsCertificate)];
-  const [server, host] = [chain[0]!, hostOf(route)];
-  if (!authorities.some(({ ca, publicKey }) => ca && chain.at(-1)!.verify(publicKey))) {
-    throw invalid(`${natsCertificate} was not issued by a certificate authority in ${authority}`);
-  }
-  if (!(isIP(host) ? server.checkIP(host) : server.checkHost(host, { subject: 'never' }))) {
-    throw invalid(`${natsCertificate} is for ${server.subjectAltName ?? 'no host'}, not ${host}`);
-  }
-  if (!isKeyOf(server, readTextOrFail(natsKey))) {
-    throw invalid(`${natsKey} is not the private key of ${natsCertificate}`);
-  }
-  return authorities.join('');
-}
-
-function isKeyOf(certificate: X509Certificate, pem: string): boolean {
-  try {
-    return certificate.checkPrivateKey(createPrivateKey(pem));
-  } catch {
-    return false;
-  }
 }

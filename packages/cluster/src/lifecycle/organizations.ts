@@ -1,4 +1,4 @@
-/** Exports, adds and removes organizations. Every check comes before the first write. */
+/** Exports, adds and removes organizations. Every check comes before the first change to a file. */
 import { existsSync } from 'node:fs';
 import { signWriterList } from '@cairn/ledger';
 import { withoutSpaces } from '@cairn/platform';
@@ -20,11 +20,12 @@ import { organizationOf } from '../directory/own-organization.ts';
 import { administratorName, type ClusterDirectory, natsServerName } from '../directory/paths.ts';
 import { prefixInEffect } from '../directory/prefix.ts';
 import { stopProcess } from '../directory/processes.ts';
-import { readOwnAuthority, routeFiles } from '../directory/routes.ts';
+import { routeFiles } from '../directory/routes.ts';
 import { sortedByName, writeNatsConfiguration } from '../directory/user-lists.ts';
 import { readWritersFile, readWritersFiles, userKeys } from '../directory/writers.ts';
 import { findNatsServer } from './nats-server.ts';
 import { type ExternalWriters, nextWriterList } from './own-writers.ts';
+import { prepareRouteTls } from './route-certificate.ts';
 import { startNatsServer } from './start.ts';
 import { natsServerOf } from './users.ts';
 
@@ -57,20 +58,21 @@ const keysOf = ({ administrator, orderers, writerList }: OrganizationFile): stri
 ];
 
 /** A removed organization's claims still hold, or a newcomer could take over its transactions. */
-function requireUnclaimedKeys(clusterDir: ClusterDirectory, file: OrganizationFile): void {
+function requireUnclaimedKeys(
+  clusterDir: ClusterDirectory,
+  file: OrganizationFile,
+  others: readonly OrganizationFile[],
+): void {
   const keys = new Set(keysOf(file));
   const { name } = file;
   const user = userKeys(clusterDir).find(({ key }) => key !== null && keys.has(key));
   if (user !== undefined && name !== organizationOf(clusterDir)) {
     throw rejected(`${name} lists the key ${user.key}, which belongs to your user ${user.name}.`);
   }
-  for (const other of [
-    ...readOrganizationFiles(clusterDir, name),
-    ...readWritersFiles(clusterDir, name),
-  ]) {
+  for (const other of [...others, ...readWritersFiles(clusterDir, name)]) {
     const key = keysOf(other).find((each) => keys.has(each));
     if (key === undefined) continue;
-    const remedy = existsSync(clusterDir.organization(other.name))
+    const remedy = others.some((each) => each.name === other.name)
       ? 'Each organization needs its own.'
       : `${other.name} was removed. If the key was never its own, delete ${clusterDir.writersFile(other.name)}.`;
     throw rejected(`${name} and ${other.name} both list the key ${key}. ${remedy}`);
@@ -86,27 +88,45 @@ function storeWriters(clusterDir: ClusterDirectory, file: OrganizationFile): voi
   }
 }
 
-/** Stores the file of the organization `name`, or deletes it if `file` is null. */
-async function storeOrganizationFile(
-  clusterDir: ClusterDirectory,
-  name: string,
-  file: OrganizationFile | null,
-): Promise<OrganizationChange> {
-  const cluster = requireClusterFile(clusterDir);
-  const others = readOrganizationFiles(clusterDir, name);
-  if (file !== null) requireUnclaimedKeys(clusterDir, file);
+function requireUnclaimedRoutes(file: OrganizationFile, others: readonly OrganizationFile[]): void {
   for (const other of others) {
     const taken = claimsOf(other);
-    const [, claim] = [...(file ? claimsOf(file) : [])].find(([value]) => taken.has(value)) ?? [];
+    const [, claim] = [...claimsOf(file)].find(([value]) => taken.has(value)) ?? [];
     if (claim === undefined) continue;
     throw rejected(
-      `${name} and ${other.name} both list ${claim}. Each organization needs its own.`,
+      `${file.name} and ${other.name} both list ${claim}. Each organization needs its own.`,
     );
   }
-  const files = sortedByName(file === null ? others : [...others, file]);
-  const isChanged = routeFiles(clusterDir, files).some(
-    ([path, text]) => !existsSync(path) || `${readFileOrFail(path)}` !== text,
+}
+
+interface FileChanges {
+  readonly stored?: readonly OrganizationFile[];
+  /** The name of an organization whose file is deleted. */
+  readonly removed?: string;
+  /** A new route certificate, which NATS loads only when it starts. */
+  readonly certificate?: string | undefined;
+}
+
+/** Checks all files, and then applies the changes with at most one restart of NATS. */
+async function changeOrganizationFiles(
+  clusterDir: ClusterDirectory,
+  { stored = [], removed, certificate }: FileChanges,
+): Promise<OrganizationChange> {
+  const cluster = requireClusterFile(clusterDir);
+  const kept = readOrganizationFiles(clusterDir, removed).filter(({ name }) =>
+    stored.every((file) => file.name !== name),
   );
+  const files = sortedByName([...kept, ...stored]);
+  for (const file of stored) {
+    const others = files.filter((other) => other !== file);
+    requireUnclaimedKeys(clusterDir, file, others);
+    requireUnclaimedRoutes(file, others);
+  }
+  const isChanged =
+    certificate !== undefined ||
+    routeFiles(clusterDir, files).some(
+      ([path, text]) => !existsSync(path) || `${readFileOrFail(path)}` !== text,
+    );
   const server = isChanged ? natsServerOf(clusterDir) : null;
   const program = server && findNatsServer(process.env, clusterDir);
   if (server !== null && program === null) {
@@ -117,10 +137,11 @@ async function storeOrganizationFile(
   if (server !== null) await stopProcess(clusterDir, natsServerName, { identity: server });
   try {
     await withFileLock(clusterDir, () => {
-      if (file === null) removeFile(clusterDir.organization(name));
-      else {
+      if (certificate !== undefined) writeFile(clusterDir.natsCertificate, certificate);
+      if (removed !== undefined) removeFile(clusterDir.organization(removed));
+      for (const file of stored) {
         storeWriters(clusterDir, file);
-        writeFile(clusterDir.organization(name), organizationText(file));
+        writeFile(clusterDir.organization(file.name), organizationText(file));
       }
       writeNatsConfiguration(clusterDir, cluster, prefixInEffect(clusterDir, cluster));
     });
@@ -133,11 +154,18 @@ async function storeOrganizationFile(
 const storedFile = (clusterDir: ClusterDirectory, name: string) =>
   readOrganizationFiles(clusterDir).find((file) => file.name === name);
 
-/** Signs the directory's current orderers, writers and CA. `routes` defaults to the previous export's. */
+/** Returns if the user accepts the warning about the organization `name`, and otherwise throws. */
+type Consent = (name: string, warning: string) => Promise<void>;
+
+/**
+ * Signs the directory's current orderers, writers and CA. `routes` defaults to the previous export's.
+ * A CA may be missing by accident, so creating one after an earlier export needs `consent`.
+ */
 export function exportOrganization(
   clusterDir: ClusterDirectory,
   given: readonly string[] | undefined,
   out: string,
+  consent: Consent,
   external: ExternalWriters = {},
 ) {
   const name = requireOrganization(clusterDir);
@@ -156,7 +184,13 @@ export function exportOrganization(
       );
     }
     const prefix = prefixInEffect(clusterDir, requireClusterFile(clusterDir));
-    const ca = readOwnAuthority(clusterDir, routes[0]!);
+    const { ca, issued, ...tls } = await prepareRouteTls(clusterDir, routes, async () => {
+      if (before === undefined) return;
+      await consent(
+        name,
+        `${clusterDir.authority} is missing, so ${name} gets a new CA. You are disconnected from each organization until it has added your new file.`,
+      );
+    });
     // Other organizations reject an older file, so the time must not go back with the clock.
     const exportedMs = Math.max(Date.now(), before ? Date.parse(before.exportedAt) + 1 : 0);
     const exportedAt = new Date(exportedMs).toISOString();
@@ -166,57 +200,120 @@ export function exportOrganization(
       signer,
     );
     const file = signOrganization({ ...content, writerList }, signer);
-    const change = await storeOrganizationFile(clusterDir, name, file);
+    const change = await changeOrganizationFiles(clusterDir, {
+      stored: [file],
+      certificate: issued,
+    });
     writeFile(out, organizationText(file));
-    return { file, ...change };
+    return { file, ...change, ...tls, isNewCertificate: issued !== undefined };
   });
 }
 
+interface GivenFile {
+  readonly path: string;
+  readonly file: OrganizationFile;
+}
+
 /**
- * Adds or updates an organization. Nothing vouches for a changed key, so that needs `consent`, or
- * the expected `fingerprint`.
+ * Every file needs one of the fingerprints, in any order, and every fingerprint needs a file. The
+ * directory's own fingerprint is optional, so that all organizations can use the same list.
  */
-export function addOrganization(
+function requireFingerprints(
+  partners: readonly GivenFile[],
+  fingerprints: readonly string[],
+  own: string,
+): void {
+  const digitsOf = (text: string) => withoutSpaces(text).toLowerCase();
+  const isAmong = (list: readonly string[], text: string) =>
+    list.some((each) => digitsOf(each) === digitsOf(text));
+  for (const { path, file } of partners) {
+    if (isAmong(fingerprints, fingerprintOf(file))) continue;
+    const which = fingerprints.length === 1 ? 'that fingerprint' : 'any of those fingerprints';
+    throw rejected(`${path} does not have ${which}. Check it with ${file.name} again.`);
+  }
+  const present = [own, ...partners.map(({ file }) => fingerprintOf(file))];
+  const unused = fingerprints.find((each) => !isAmong(present, each));
+  if (unused !== undefined)
+    throw rejected(`No file has the fingerprint ${unused}. List its file too, or omit it.`);
+}
+
+/** Reads the files, and omits repeated ones and the directory's own, which a glob may include. */
+function readPartnerFiles(clusterDir: ClusterDirectory, paths: readonly string[]): GivenFile[] {
+  const own = knownOrganizations(clusterDir)[0]!;
+  const partners: GivenFile[] = [];
+  for (const path of paths) {
+    const file = readOrganizationFile(
+      path,
+      'Ask its organization to send the exported file again.',
+    );
+    if (file.name === own.name) {
+      if (file.administrator === own.administrator) continue;
+      throw rejected(
+        `${path} is for ${own.name}, which is your own organization's name, but does not have your current administrator key. Omit that file.`,
+      );
+    }
+    const twin = partners.find((each) => each.file.name === file.name);
+    if (twin === undefined) partners.push({ path, file });
+    else if (organizationText(twin.file) !== organizationText(file))
+      throw rejected(
+        `${twin.path} and ${path} are different files of ${file.name}. List only one.`,
+      );
+  }
+  if (partners.length > 0) return partners;
+  throw rejected(`${paths[0]} is for ${own.name}, which is your own organization's name.`);
+}
+
+/**
+ * Adds or updates organizations, unless any file is rejected. Nothing vouches for a changed key, so
+ * that needs `consent`, or the expected `fingerprints`.
+ */
+export function addOrganizations(
   clusterDir: ClusterDirectory,
-  path: string,
-  fingerprint: string | undefined,
-  consent: (name: string, warning: string) => Promise<void>,
+  paths: readonly string[],
+  fingerprints: readonly string[] | undefined,
+  consent: Consent,
 ) {
   const own = requireOrganization(clusterDir);
-  const file = readOrganizationFile(path, 'Ask its organization to send the exported file again.');
-  const { name } = file;
-  const digitsOf = (text: string) => withoutSpaces(text).toLowerCase();
-  if (fingerprint !== undefined && digitsOf(fingerprint) !== digitsOf(fingerprintOf(file))) {
-    throw rejected(`${path} does not have that fingerprint. Check it with ${name} again.`);
-  }
-  if (name === own) throw rejected(`${path} is for ${own}, which is your own organization's name.`);
+  const partners = readPartnerFiles(clusterDir, paths);
+  if (fingerprints !== undefined)
+    requireFingerprints(partners, fingerprints, fingerprintOf(knownOrganizations(clusterDir)[0]!));
   return withProcessLock(clusterDir, async () => {
     const prefix = prefixInEffect(clusterDir, requireClusterFile(clusterDir));
-    if (file.prefix !== prefix) {
-      throw rejected(
-        `${name} uses the subject prefix "${file.prefix}", but ${own} uses "${prefix}". All organizations need the same prefix.`,
-      );
-    }
-    const before = storedFile(clusterDir, name);
-    if (before !== undefined && before.administrator !== file.administrator) {
-      // The holder of a stolen key could have dated the stored file in the future.
-      if (fingerprint === undefined)
-        await consent(
-          name,
-          `${path} has the fingerprint ${fingerprintOf(file)}, but ${name} has had ${fingerprintOf(before)}. Continue only if ${name} confirms the new fingerprint by phone or in person.`,
+    const writersOf = (name: string) =>
+      readWritersFile(clusterDir, name)?.writerList?.writers ?? [];
+    const updates = partners.map(({ path, file }) => {
+      const { name } = file;
+      return { path, file, before: storedFile(clusterDir, name), writersBefore: writersOf(name) };
+    });
+    for (const { path, file, before } of updates) {
+      const { name } = file;
+      if (file.prefix !== prefix) {
+        throw rejected(
+          `${name} uses the subject prefix "${file.prefix}", but ${own} uses "${prefix}". All organizations need the same prefix.`,
         );
-    } else if (before !== undefined && before.exportedAt > file.exportedAt) {
-      throw rejected(
-        `${path} was exported at ${file.exportedAt}, but you have already added a later file of ${name}, from ${before.exportedAt}.`,
-      );
+      }
+      if (before !== undefined && before.administrator !== file.administrator) {
+        // The holder of a stolen key could have dated the stored file in the future.
+        if (fingerprints === undefined)
+          await consent(
+            name,
+            `${path} has the fingerprint ${fingerprintOf(file)}, but ${name} has had ${fingerprintOf(before)}. Continue only if ${name} confirms the new fingerprint by phone or in person.`,
+          );
+      } else if (before !== undefined && before.exportedAt > file.exportedAt) {
+        throw rejected(
+          `${path} was exported at ${file.exportedAt}, but you have already added a later file of ${name}, from ${before.exportedAt}.`,
+        );
+      }
     }
-    const listed = () => readWritersFile(clusterDir, name)?.writerList?.writers ?? [];
-    const listedBefore = listed();
-    const change = await storeOrganizationFile(clusterDir, name, file);
-    const kept = new Set(listed().map((writer) => `${writer.name} ${writer.key}`));
-    /** Cairn never drops or renames a key, so the owner has lost its records or denies the key. */
-    const dropped = listedBefore.filter((writer) => !kept.has(`${writer.name} ${writer.key}`));
-    return { file, isNew: before === undefined, dropped, ...change };
+    const stored = updates.map(({ file }) => file);
+    const change = await changeOrganizationFiles(clusterDir, { stored });
+    const added = updates.map(({ file, before, writersBefore }) => {
+      const kept = new Set(writersOf(file.name).map(({ name, key }) => `${name} ${key}`));
+      /** Cairn never drops or renames a key, so the owner has lost its records or denies the key. */
+      const dropped = writersBefore.filter(({ name, key }) => !kept.has(`${name} ${key}`));
+      return { file, isNew: before === undefined, dropped };
+    });
+    return { added, ...change };
   });
 }
 
@@ -231,4 +328,4 @@ export function requireAddedOrganization(clusterDir: ClusterDirectory, name: str
 }
 
 export const removeOrganization = (clusterDir: ClusterDirectory, name: string) =>
-  withProcessLock(clusterDir, () => storeOrganizationFile(clusterDir, name, null));
+  withProcessLock(clusterDir, () => changeOrganizationFiles(clusterDir, { removed: name }));

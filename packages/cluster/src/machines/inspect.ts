@@ -3,7 +3,8 @@ import { isIP } from 'node:net';
 import { posix } from 'node:path';
 import { parseJson } from '@cairn/transport';
 import { z } from 'zod';
-import { CERTIFICATE_PATH, TLS_KEY_PATH, type TlsFiles } from './certificates.ts';
+import type { TlsFiles } from '../lifecycle/authority.ts';
+import { CERTIFICATE_PATH, TLS_KEY_PATH } from './certificates.ts';
 import { type MachineRecord, parseRecord, REPORT_RECORD_COMMANDS } from './claim.ts';
 import {
   AUTHORITY_PATH,

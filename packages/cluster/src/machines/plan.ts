@@ -2,8 +2,9 @@
  * Compares a machine with the cluster directory. The functions are pure, and a real run and
  * `--dry-run` share one plan.
  */
+
+import { findCertificateFault } from '../lifecycle/authority.ts';
 import { adviseFlag } from './advice.ts';
-import { findCertificateFault } from './certificates.ts';
 import {
   findLocalEdits,
   findMissingPrerequisites,

@@ -1,6 +1,6 @@
 /** `cairn organization`: exchanges public files with the other organizations that share a ledger. */
 import {
-  addOrganization,
+  addOrganizations,
   exportOrganization,
   findRemainingRoles,
   fingerprintOf,
@@ -16,6 +16,7 @@ import {
   requireAddedOrganization,
   requireOrganization,
   routeSchema,
+  usesRouteCertificate,
 } from '@cairn/cluster';
 import { isName } from '@cairn/ledger';
 import { describeFailure, usageError } from '@cairn/toolkit';
@@ -23,14 +24,13 @@ import { z } from 'zod';
 import { type CommandSession, defineCommand, type Result } from '../../framework/command.ts';
 import { confirm } from '../../framework/confirm.ts';
 import { withConnection } from '../../framework/connection.ts';
-import { isLocal } from '../../framework/deployment.ts';
+import { DEPLOY_ADVICE, isLocal } from '../../framework/deployment.ts';
 import {
   argument,
   connectionOptionNames,
   connectionOptions,
   list,
   option,
-  optionalText,
   text,
   toggle,
 } from '../../framework/options.ts';
@@ -52,8 +52,9 @@ const schema = z.object({
     z.enum(['export', 'add', 'list', 'remove', 'replace-key']),
     'Action: export, add, list, remove or replace-key',
   ),
-  target: argument(optionalText, 'Name of the organization', {
-    descriptionByAction: { add: 'File that the organization exported' },
+  target: argument(z.array(z.string().min(1)).optional(), 'Name of the organization', {
+    variadic: true,
+    descriptionByAction: { add: 'Files that the organizations exported; your own is skipped' },
   }),
   route: option(
     list.pipe(z.array(routeSchema)).optional(),
@@ -68,7 +69,10 @@ const schema = z.object({
   retire: option(list.optional(), 'Comma-separated names or keys of such writers to retire', {
     valueName: 'WRITERS',
   }),
-  fingerprint: text('Reject the file unless it has this fingerprint'),
+  fingerprint: option(
+    list.optional(),
+    'Reject the files unless they have these comma-separated fingerprints',
+  ),
   out: text('File to write', { valueName: 'FILE' }),
   yes: toggle('Skip the confirmation prompt', { alias: 'y' }),
   ...connectionOptions,
@@ -99,22 +103,49 @@ const describe = (
   ]);
 
 function natsNotes(
-  { nats }: OrganizationChange,
+  { nats, isNewCertificate }: OrganizationChange & { readonly isNewCertificate?: boolean },
   { clusterDir, terminal }: CommandSession,
 ): string[] {
   if (nats === 'unchanged') return [];
-  if (nats === 'restarted') return ['Restarted the NATS server with the new routes.'];
+  if (nats === 'restarted')
+    return [
+      `Restarted the NATS server with the new ${isNewCertificate ? 'certificate' : 'routes'}.`,
+    ];
+  if (!usesRouteCertificate(clusterDir)) return [DEPLOY_ADVICE];
+  const { natsCertificate, natsKey, natsRoutes, natsRouteAuthorities } = clusterDir;
+  const files = [...(isNewCertificate ? [natsCertificate, natsKey] : []), natsRoutes];
   const isStartedByUp = isLocal({ dir: clusterDir.directory }, terminal);
   return [
-    `${isStartedByUp ? '"cairn up" will use the new routes. ' : ''}If you run your own NATS servers, copy ${clusterDir.natsRoutes} and ${clusterDir.natsRouteAuthorities} to them, and restart them.`,
+    `${isStartedByUp ? '"cairn up" will use the new routes. ' : ''}If you run your own NATS servers, copy ${files.join(', ')} and ${natsRouteAuthorities} to them, and restart them.`,
   ];
 }
+
+const consentOf =
+  ({ yes }: Input, session: CommandSession) =>
+  (word: string, loss: string) =>
+    confirm(session, { loss, word, yes });
 
 async function exportOwn(input: Input, session: CommandSession): Promise<Result> {
   const { route, out } = input;
   if (out === undefined)
     throw usageError('--out is missing. See "cairn organization export --help".');
-  const { file, ...change } = await exportOrganization(session.clusterDir, route, out, input);
+  const { clusterDir } = session;
+  const { file, ...change } = await exportOrganization(
+    clusterDir,
+    route,
+    out,
+    consentOf(input, session),
+    input,
+  );
+  const tls = [
+    ...(change.isNewAuthority
+      ? [`Created a certificate authority in ${clusterDir.authority}.`]
+      : []),
+    ...(change.isNewCertificate
+      ? [`Issued the route certificate ${clusterDir.natsCertificate}.`]
+      : []),
+    ...change.warnings.map(warningLine),
+  ];
   const json = { ...file, fingerprint: fingerprintOf(file), ...change };
   const done = `${tick} Wrote ${out}. It holds no secret: send it to every other organization.`;
   const isEndorsed = file.writerList?.endorsements.some(
@@ -125,7 +156,7 @@ async function exportOwn(input: Input, session: CommandSession): Promise<Result>
   return {
     json,
     text: [done, describe(file, writersOf(file.name, session))],
-    notes: [...(isEndorsed ? [] : [unendorsed]), ...natsNotes(change, session)],
+    notes: [...(isEndorsed ? [] : [unendorsed]), ...tls, ...natsNotes(change, session)],
   };
 }
 
@@ -148,21 +179,38 @@ async function replaceKey({ yes, json }: Input, session: CommandSession): Promis
   return { json: report, text: [done, facts], notes: others.map(warn).map(warningLine) };
 }
 
-async function add(path: string, input: Input, session: CommandSession): Promise<Result> {
-  const { yes, fingerprint } = input;
-  const consent = (word: string, loss: string) => confirm(session, { loss, word, yes });
-  const { file, ...change } = await addOrganization(session.clusterDir, path, fingerprint, consent);
-  const check = `Compare the fingerprint with ${file.name} by phone or in person. If it differs, run "cairn organization remove ${file.name}".`;
-  const json = { ...file, fingerprint: fingerprintOf(file), ...change };
-  const done = `${tick} ${change.isNew ? 'Added' : 'Updated'} ${file.name}.`;
-  const notes = change.isNew && fingerprint === undefined ? [check] : [];
-  const dropped = change.dropped.map(({ name, key }) =>
-    warningLine(`An earlier file of ${file.name} named ${key} as ${name}, but this one does not.`),
+async function add(paths: string[], input: Input, session: CommandSession): Promise<Result> {
+  const { fingerprint } = input;
+  const consent = consentOf(input, session);
+  const { added, ...change } = await addOrganizations(
+    session.clusterDir,
+    paths,
+    fingerprint,
+    consent,
   );
+  const organizations = added.map(({ file, ...rest }) => ({
+    ...file,
+    fingerprint: fingerprintOf(file),
+    ...rest,
+  }));
+  const text = added.flatMap(({ file, isNew }) => [
+    `${tick} ${isNew ? 'Added' : 'Updated'} ${file.name}.`,
+    describe(file, writersOf(file.name, session)),
+  ]);
+  const notes = added.flatMap(({ file: { name: owner }, isNew, dropped }) => [
+    ...(isNew && fingerprint === undefined
+      ? [
+          `Compare the fingerprint with ${owner} by phone or in person. If it differs, run "cairn organization remove ${owner}".`,
+        ]
+      : []),
+    ...dropped.map(({ name, key }) =>
+      warningLine(`An earlier file of ${owner} named ${key} as ${name}, but this one does not.`),
+    ),
+  ]);
   return {
-    json,
-    text: [done, describe(file, writersOf(file.name, session))],
-    notes: [...notes, ...dropped, ...natsNotes(change, session)],
+    json: { ...(paths.length === 1 ? organizations[0] : { organizations }), ...change },
+    text,
+    notes: [...notes, ...natsNotes(change, session)],
   };
 }
 
@@ -209,8 +257,8 @@ export const organizationCommand = defineCommand({
   name: 'organization',
   summary: 'Share ledgers with other organizations by exchanging public files',
   actions: {
-    export: "Write your organization's public file",
-    'add <target>': 'Add another organization from its public file',
+    export: "Write your organization's public file, and create or renew its route certificate",
+    'add <target>...': 'Add other organizations from their public files',
     list: 'List the organizations',
     'remove <target>': 'Remove another organization',
     'replace-key': "Replace your organization's administrator key",
@@ -225,7 +273,7 @@ export const organizationCommand = defineCommand({
   },
   schema,
   modes: {
-    export: ['route', 'out', 'writers', 'retire'],
+    export: ['route', 'out', 'yes', 'writers', 'retire'],
     add: ['target', 'fingerprint', 'yes'],
     list: [],
     remove: ['target', 'yes', ...connectionOptionNames],
@@ -238,6 +286,10 @@ export const organizationCommand = defineCommand({
     if (action === 'replace-key') return await replaceKey(input, session);
     if (target === undefined)
       throw usageError(`<target> is missing. See "cairn organization ${action} --help".`);
-    return await (action === 'add' ? add : remove)(target, input, session);
+    if (action === 'add') return await add(target, input, session);
+    const [name, surplus] = target;
+    if (surplus !== undefined)
+      throw usageError(`Unknown argument: ${surplus}. See "cairn organization remove --help".`);
+    return await remove(name!, input, session);
   },
 });

@@ -110,6 +110,8 @@ test.each([
   ['orderer add acme-client', /belongs to a user/],
   ['organization add @acme.yaml', /your own organization/],
   ['organization add @initech.yaml --fingerprint 0000', /does not have that fingerprint/],
+  ['organization add @initech.yaml @missing.yaml', /missing\.yaml/],
+  ['organization remove globex initech --yes', /Unknown argument: initech/],
   ['organization remove acme', /your own organization/],
   ['organization remove nobody', /no organization "nobody"/],
   ['organization remove globex', /Cannot check the channels.*--yes/s],
@@ -146,7 +148,7 @@ test('export omits a private key that is stored with the CA certificate', async 
 
 test.each<[string, () => string, RegExp]>([
   ['is empty', () => '', /bad\.yaml/],
-  ['is cut off', () => textOf('initech.yaml').slice(0, 500), /signature[\s\S]*send the exported/],
+  ['is cut off', () => textOf('initech.yaml').slice(0, -200), /signature[\s\S]*send the exported/],
   ['has an edited route', () => textOf('initech.yaml').replace(':3', ':4'), /edited or damaged/],
   ['lacks a line', () => textOf('initech.yaml').replace(/\n {2}\S{64}/, ''), /must be a cert/],
   ['is a channel definition', () => 'channel: trade\n', /bad\.yaml/],
@@ -167,6 +169,49 @@ test.each<[string, () => string, RegExp]>([
 ])('a file that %s is rejected, and changes nothing', async (_, content, message) => {
   writeFileSync(at('bad.yaml'), content());
   await expectRejected('acme', 'organization add @bad.yaml', message);
+});
+
+test.each<[string, () => string, RegExp]>([
+  [
+    'is another file of the same organization',
+    () => resigned('initech', { routes: ['a:1'] }),
+    /different files of initech/,
+  ],
+  [
+    'claims the same route',
+    () => resigned('globex', { routes: fileOf('initech').routes }),
+    /both list the route/,
+  ],
+  [
+    'has your name, but another key',
+    () => resigned('initech', { name: 'acme', orderers: {} }),
+    /your own organization's name/,
+  ],
+])('no file is added if a later one %s', async (_, content, message) => {
+  writeFileSync(at('bad.yaml'), content());
+  await expectRejected('acme', 'organization add @initech.yaml @bad.yaml', message);
+});
+
+test('several files are added together, without your own, and each needs its fingerprint', async () => {
+  const [acme, globex, initech] = ['acme', 'globex', 'initech'].map((party) =>
+    fingerprintOf(fileOf(party)).replaceAll(' ', ''),
+  );
+  const add = 'organization add @acme.yaml @globex.yaml @initech.yaml @acme.yaml --fingerprint';
+  await expectRejected('initech', `${add} ${acme}`, /globex\.yaml does not have that fingerprint/);
+  await expectRejected('initech', `${add} ${acme},${globex},00`, /No file has the fingerprint 00/);
+  expect(
+    JSON.parse(await done('initech', `${add} ${initech},${globex},${acme} --json`)),
+  ).toMatchObject({
+    organizations: [
+      { name: 'acme', isNew: true },
+      { name: 'globex', isNew: true },
+    ],
+    nats: 'stale',
+  });
+  expect(textOf('initech', 'nats', 'routes.conf').match(/localhost:\d+/g)).toHaveLength(3);
+  const single = JSON.parse(await done('initech', 'organization add @acme.yaml --json'));
+  expect(single).toMatchObject({ name: 'acme', isNew: false, nats: 'unchanged' });
+  for (const name of ['acme', 'globex']) await done('initech', `organization remove ${name} --yes`);
 });
 
 test('a file keeps its meaning after another program has saved it', () => {
