@@ -89,7 +89,8 @@ const shared = new Map(uses.filter(isShared).map((option) => [option.flag, optio
 const sharedSections = `
 ## Shared options
 
-Each command's section lists the shared options that it accepts.
+Every command except \`help\` and \`completion\` accepts \`--dir\` and \`--json\`, unless its section says otherwise. Each
+section lists the other shared options that the command accepts.
 
 ${optionTable([...shared.values()])}
 ### Connection options
@@ -98,9 +99,18 @@ In those lists, "connection" stands for all of the following options. \`cairn he
 
 ${optionTable(listConnectionOptions())}`;
 
+/** Nearly all commands have these flags, so a section mentions them only if they are missing. */
+const USUAL_FLAGS = ['dir', 'json'];
+
+function missingFlagsNote(options: readonly Option[]): string {
+  const missing = USUAL_FLAGS.filter((usual) => !options.some(({ flag }) => flag === usual));
+  if (missing.length === 0) return '';
+  return ` Has no ${missing.map((flag) => code(`--${flag}`)).join(' or ')} option.`;
+}
+
 function listFlags(options: readonly Option[], connects: boolean): string[] {
   const flags = options
-    .filter(({ positional }) => !positional)
+    .filter(({ positional, flag }) => !positional && !USUAL_FLAGS.includes(flag))
     .map(({ flag }) => code(`--${flag}`));
   return [...flags, ...(connects ? ['connection'] : [])];
 }
@@ -118,8 +128,9 @@ function actionTable(command: Command): string {
     sentence(summary),
     flags.filter((flag) => !isCommon(flag)).join(', '),
   ]);
-  const introduction = `[Options](#shared-options) of every action: ${common.join(', ')}.`;
-  return ` ${introduction}\n\n${table(['Action', 'Description', 'Other options'], rows)}\n`;
+  const introduction =
+    common.length === 0 ? '' : ` [Options](#shared-options) of every action: ${common.join(', ')}.`;
+  return `${introduction}\n\n${table(['Action', 'Description', 'Other options'], rows)}\n`;
 }
 
 const titleOf = ({ name, positionals }: Command): string => `cairn ${name} ${positionals}`.trim();
@@ -155,16 +166,23 @@ function optionList(command: Command, options: readonly Option[]): string {
 const selectsAction = ({ positional, key }: Option): boolean =>
   positional === true && ['action', 'step'].includes(key);
 
+/** The heading already shows such an argument, and its description would only repeat the name. */
+const isSelfExplanatory = (option: Option): boolean =>
+  option.positional === true && optionLine(option).endsWith(`: Name of the ${option.key}.\n`);
+
 function section(command: Command): string {
   const { connects, general, groups } = groupOptions(command, command.options);
   const hasActions = actionsOf(command).length > 0;
   const sharedFlags = listFlags(general.filter(isShared), connects).join(', ');
   const sharedText =
     sharedFlags === '' ? '\n' : ` [Shared options](#shared-options): ${sharedFlags}.\n`;
-  const own = general.filter((each) => !isShared(each) && !(hasActions && selectsAction(each)));
+  const own = general.filter(
+    (each) => !isShared(each) && !isSelfExplanatory(each) && !(hasActions && selectsAction(each)),
+  );
   return [
     `\n## ${code(titleOf(command))}\n`,
     sentence(command.summary),
+    missingFlagsNote(command.options),
     hasActions ? actionTable(command) : sharedText,
     optionList(command, own),
     ...groups.map(({ title, options }) => `\n${title}:\n${optionList(command, options)}`),

@@ -1,5 +1,5 @@
 /** Generates `docs/reference/errors.md` from the table of public error codes. */
-import { cairnError, errorCodes, errorRow, exitCodeOfError } from '@cairn/transport';
+import { cairnError, errorCodes, errorRow, exitCodeOf, exitCodeOfError } from '@cairn/transport';
 import { code, generatedNote, table } from './markdown.ts';
 
 const introduction = `# Error codes
@@ -34,9 +34,31 @@ always check the error's \`retryable\` field.
 
 `;
 
-const exits = `
-The last column is the CLI's [exit code](cli.md). The CLI has additional error codes for local problems, such as a port
-that is in use or an unreadable file. Those errors use the same set of exit codes.
+/** Most errors have the exit code of their status, so only the others are listed by name. */
+function exitCodeTable(): string {
+  const otherwise = exitCodeOf(400);
+  const causes = new Map<number, Set<string>>();
+  for (const name of errorCodes) {
+    const { status } = errorRow(name);
+    const exitCode = exitCodeOfError(cairnError(name));
+    const cause = exitCode === exitCodeOf(status) ? `Status ${status}` : code(name);
+    causes.set(exitCode, (causes.get(exitCode) ?? new Set<string>()).add(cause));
+  }
+  const rows = [...causes]
+    .filter(([exitCode]) => exitCode !== otherwise)
+    .sort(([a], [b]) => a - b)
+    .map(([exitCode, all]) => [[...all].sort().join(', '), `${exitCode}`]);
+  return table(['Error', 'Exit code'], [...rows, ['Any other', `${otherwise}`]]);
+}
+
+const closingSections = `
+## Exit codes
+
+The CLI reports an error with one of these [exit codes](cli.md):
+
+${exitCodeTable()}
+The CLI has additional error codes for local problems, such as a port that is in use or an unreadable file. Those errors
+use the same set of exit codes.
 
 ## Earlier submissions
 
@@ -70,17 +92,9 @@ before it reports \`VERIFICATION_FAILED\`, which can delay that error by four se
 export function errorsPage(): string {
   const rows = errorCodes.map((name) => {
     const { status, retryable, meaning, whatToDo } = errorRow(name);
-    const again = retryable ? 'yes' : 'no';
-    return [
-      code(name),
-      `${status}`,
-      again,
-      meaning,
-      whatToDo,
-      `${exitCodeOfError(cairnError(name))}`,
-    ];
+    return [code(name), `${status}`, retryable ? 'yes' : 'no', meaning, whatToDo];
   });
-  const head = ['Code', 'Status', 'Retryable', 'Meaning', 'Remedy', 'Exit code'];
+  const head = ['Code', 'Status', 'Retryable', 'Meaning', 'Remedy'];
   const note = generatedNote('packages/transport/src/protocol/error-table.ts');
-  return `${note}${introduction}${table(head, rows)}${exits}`;
+  return `${note}${introduction}${table(head, rows)}${closingSections}`;
 }

@@ -56,14 +56,21 @@ A position of the form \`NUMBER:HASH\`, as in \`Last-Event-ID\` or \`--after\`, 
 
 The first matching row determines the verdict, except that a warning about a learner leaves the channel healthy. An error
 makes \`cairn doctor\` fail.
-
 `;
 
+/** The codes are sorted by precedence, which keeps those of one verdict together. */
+function verdictSection(verdict: string): string {
+  const rows = problemCodes
+    .filter((name) => problemTable[name].verdict === verdict)
+    .map((name) => {
+      const { severity, message, runbook } = problemTable[name];
+      return [`[${code(name)}](${runbook.replace('docs/', '../')})`, severity, message];
+    });
+  return `\n### Verdict ${code(verdict)}\n\n${table(['Code and runbook', 'Severity', 'Meaning'], rows)}`;
+}
+
 export function healthPage(): string {
-  const rows = problemCodes.map((name) => {
-    const { verdict, severity, message, runbook } = problemTable[name];
-    return [`[${code(name)}](${runbook.replace('docs/', '../')})`, verdict, severity, message];
-  });
+  const verdicts = new Set(problemCodes.map((name) => problemTable[name].verdict));
   const note = generatedNote('packages/transport/src/health/problem-table.ts');
-  return `${note}${introduction}${table(['Code and runbook', 'Verdict', 'Severity', 'Meaning'], rows)}`;
+  return `${note}${introduction}${[...verdicts].map(verdictSection).join('')}`;
 }

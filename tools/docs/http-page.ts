@@ -350,6 +350,17 @@ const shortName = ({ method, path }: ShownRoute): string =>
     `${method} ${path.replace('/v1/channels/{channel}/', '…/').replace('/{channelId}/', '/…/')}`,
   );
 
+/** Names a complete family of routes instead of listing its routes. */
+function listRoutes(listed: readonly ShownRoute[], routes: readonly ShownRoute[]): string {
+  const families: [string, ShownRoute[]][] = [
+    [`the ${code('POST')} routes`, routes.filter(({ method }) => method === 'POST')],
+    [`the ${code('…/log/')} routes`, routes.filter(({ path }) => path.includes('/log/'))],
+  ];
+  const complete = families.filter(([, all]) => all.every((route) => listed.includes(route)));
+  const others = listed.filter((route) => !complete.some(([, all]) => all.includes(route)));
+  return [...others.map(shortName), ...complete.map(([name]) => name)].join(', ');
+}
+
 /** Lists each parameter once, because most routes share them. */
 function parameterRows(routes: readonly ShownRoute[]): string[][] {
   const rows = new Map<string, ShownRoute[]>();
@@ -361,11 +372,11 @@ function parameterRows(routes: readonly ShownRoute[]): string[][] {
   }
   const ofChannels = routes.filter(({ path }) => isOfChannel(path));
   return [...rows].map(([key, taking]) => {
-    const others = ofChannels.filter((route) => !taking.includes(route)).map(shortName);
-    const except = others.length === 0 ? '' : `, except ${others.join(', ')}`;
+    const others = ofChannels.filter((route) => !taking.includes(route));
+    const except = others.length === 0 ? '' : `, except ${listRoutes(others, routes)}`;
     const isCommon = others.length < taking.length;
-    const names = isCommon ? `All routes of a channel${except}` : taking.map(shortName).join(', ');
-    return [...key.split('\n'), names];
+    const names = isCommon ? `All routes of a channel${except}` : listRoutes(taking, routes);
+    return [...key.split('\n'), names.replace(/^the/, 'The')];
   });
 }
 

@@ -171,8 +171,9 @@ class Page {
     const sections = [...Object.values(sectionTitles), SUPPORTING]
       .map((title) => ({ title, entries: own.filter(({ section }) => section === title) }))
       .filter(({ entries }) => entries.length > 0);
+    // Types are sorted by name, and each signature links to the types that it mentions.
     const contents = sections
-      .filter(({ title }) => title !== SUPPORTING)
+      .filter(({ title }) => title !== SUPPORTING && title !== sectionTitles.type)
       .map(
         ({ title, entries }) =>
           `- **${title}:** ${entries.map((each) => this.#link(each)).join(', ')}`,
@@ -233,7 +234,7 @@ class Page {
 
   #section(heading: string, declaration: Declaration): string {
     const { name, kind, description, examples, signatures, references, members } = declaration;
-    const text = [description, ...examples.map((example) => `Example:\n\n${codeBlock(example)}`)];
+    const text = [description, ...examples.map(codeBlock)];
     if (members !== null)
       return paragraphs([heading, ...text, ...this.#body(declaration, members)]);
     const prefix = { function: '', class: '', type: `type ${name} = `, value: `const ${name}: ` }[

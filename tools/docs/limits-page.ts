@@ -42,8 +42,6 @@ const sections: readonly Section[] = [
           ['TRANSACTIONS_MAX', 'Maximum number of transactions in a block.'],
           ['ID_BYTES_MAX', 'Maximum length of a transaction id (printable ASCII without spaces).'],
           ['CONFIG_BYTES_MAX', 'Maximum size of a channel configuration.'],
-          ['HEADER_BYTES', 'Exact size of a block header.'],
-          ['SIGNATURE_BYTES', 'Exact size of a signature.'],
         ],
       },
     ],

@@ -1,7 +1,7 @@
 /** Markdown helpers for the generated pages. */
 
 export const generatedNote = (source: string): string =>
-  `<!-- Generated from ${source} by "npm run docs". Do not edit: a test checks that this page is up to date. -->\n\n`;
+  `<!-- Generated from ${source} by "npm run docs". Do not edit. -->\n\n`;
 
 /** Escapes the characters that would end a table cell or row. */
 const cell = (text: string): string => text.replaceAll('|', '\\|').replaceAll('\n', ' ');
