@@ -16,6 +16,8 @@ import { STUCK_FILE } from './report.js';
  */
 const LIMIT_MINUTES = process.env.CAIRN_CAMPAIGN === 'full' ? 240 : 20;
 
+const EARLY_ERROR_CHARACTERS_MAX = 3_000;
+
 const logsOf = (file) => join(process.env.TEST_LOGS_ROOT, relative(process.cwd(), file));
 
 export default class Supervisor {
@@ -41,8 +43,14 @@ export default class Supervisor {
     this.#timers.set(moduleId, timer.unref());
   }
 
-  onTestCaseResult({ module }) {
-    this.#timers.get(module.moduleId)?.refresh();
+  onTestCaseResult(test) {
+    this.#timers.get(test.module.moduleId)?.refresh();
+    // Vitest reports errors only at the end of a run, which may be an hour away.
+    if (process.env.CAIRN_TESTS !== 'long') return;
+    for (const { message, diff = '' } of test.result().errors ?? []) {
+      const error = `${message}\n${diff}`.slice(0, EARLY_ERROR_CHARACTERS_MAX);
+      process.stdout.write(`\nFAILING: ${test.fullName}\n${error}\n`);
+    }
   }
 
   onHookEnd({ entity }) {

@@ -10,8 +10,10 @@ import {
   type ClusterDirectory,
   type Connection,
   describePendingChannel,
+  findStrayWriters,
   knownChannels,
   knownOrganizations,
+  knownWriters,
   type Organization,
   operatorsOf,
   organizationOf,
@@ -112,6 +114,7 @@ async function wasRemoved(
 
 async function queryPartners(connection: Connection): Promise<Finding[]> {
   const organizations = knownOrganizations(connection.clusterDir);
+  const writers = knownWriters(connection.clusterDir);
   const partners = organizations.slice(1).map(async ({ name, orderers }) => {
     // An orderer replies about any channel name, whether or not it has that channel.
     const requests = Object.keys(orderers).map((orderer) => askOrderer(orderer, name, connection));
@@ -134,18 +137,22 @@ async function queryPartners(connection: Connection): Promise<Finding[]> {
       return [finding('channel', channel, 'warning', text, remedy)];
     }
     if (state.kind !== 'confirmed') {
-      const text = `No leader of ${channel} responded, so its administrators were not checked.`;
+      const text = `No leader of ${channel} responded, so its administrators and writers were not checked.`;
       const remedy = `If the other members have left permanently, "cairn channel withdraw -c ${channel}" stops serving it and keeps its blocks.`;
       return [finding('channel', channel, 'warning', text, remedy)];
     }
     const keys = state.config.policies.admins?.keys ?? [];
-    return keys
+    const administrators = keys
       .filter((key) => ownerOf(organizations, key) === null)
       .map((key) => {
         const text = `${key} is an administrator of ${channel}, but no organization file lists it.`;
         const remedy = `Add its owner's current file, or replace the key with "cairn admin add ORGANIZATION --replaces ${key}".`;
         return finding('keys', channel, 'warning', text, remedy);
       });
+    const strays = findStrayWriters(state.config, organizations, writers).map(
+      ({ problem, remedy }) => finding('keys', channel, 'warning', problem, remedy),
+    );
+    return [...administrators, ...strays];
   });
   return (await Promise.all([...partners, ...channels])).flat();
 }

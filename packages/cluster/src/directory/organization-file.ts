@@ -77,6 +77,10 @@ export const organizationText = ({ writerList, ...fields }: OrganizationFile): s
 export function readOrganizationFile(path: string, remedy: string): OrganizationFile {
   const invalid = (fault: string) => verificationFailed(`${fault}\n${remedy}`);
   const text = readTextOrFail(path);
+  const writerList = parseWriterList(nodeCrypto, text);
+  if (writerList instanceof LedgerError) {
+    throw invalid(`${path} was edited or damaged: ${writerList.message}.`);
+  }
   const file = parseYamlFile(path, text, fileSchema, invalid);
   const { signature, ...content } = file;
   const key = decodeKey(content.administrator);
@@ -89,11 +93,7 @@ export function readOrganizationFile(path: string, remedy: string): Organization
   if (foreign !== undefined) {
     throw invalid(`${path} lists ${foreign}, whose name does not start with "${content.name}-".`);
   }
-  const writerList = parseWriterList(nodeCrypto, text);
   if (writerList === null) return file;
-  if (writerList instanceof LedgerError) {
-    throw invalid(`${path} was edited or damaged: ${writerList.message}.`);
-  }
   const isSameExport =
     writerList.organization === file.name &&
     writerList.administrator === file.administrator &&
