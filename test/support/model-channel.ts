@@ -82,11 +82,11 @@ export function signerOf(id: number, generation = 0): Signer {
 const part = (id: string, payload: string): Uint8Array =>
   encodeBodyTransaction({ id: parseTxId(id), payload: utf8(payload) });
 
-function memberOf([id, generation]: Voter) {
+function memberOf([id, generation]: Voter, prefix: string) {
   const signer = signerOf(id, generation);
   const key = encodeKey(signer.publicKey);
   signers.set(key, signer);
-  return { name: parseOrdererName(`orderer${id}`), key, role: 'voter' as const };
+  return { name: parseOrdererName(`${prefix}${id}`), key, role: 'voter' as const };
 }
 
 export const signerOfNode = ({ key }: Pick<Node, 'key'>): Signer => signers.get(key)!;
@@ -98,6 +98,7 @@ export class ModelChannel {
   readonly #leaves: Uint8Array[] = [];
   readonly #checkpoints = new Map<string, SignedCheckpoint>();
   readonly #administrators: readonly Signer[];
+  readonly #ordererPrefix: string;
   #state: ChainState;
   /** The hash of the block that starts the history: block 0, or the latest recovery. */
   #history: Hash;
@@ -110,8 +111,10 @@ export class ModelChannel {
     voters: readonly Voter[] = firstVoters,
     name = 'mychannel',
     administrators: readonly Signer[] = [],
+    ordererPrefix = 'orderer',
   ) {
-    const members = voters.map(memberOf);
+    this.#ordererPrefix = ordererPrefix;
+    const members = voters.map((voter) => memberOf(voter, ordererPrefix));
     const keys = administrators.map(({ publicKey }) => encodeKey(publicKey)).toSorted();
     const policies = keys.length === 0 ? {} : { admins: { keys, required: 1 } };
     const config = initialConfig(
@@ -174,7 +177,8 @@ export class ModelChannel {
     const { channelId, hash, timestampMs, term, config } = this.#state;
     const number = parseBlockNumber(this.size);
     const voters = votersOf(this.config);
-    const proposer = voters.find((node) => node.name === `orderer${by}`) ?? voters[0];
+    const proposer =
+      voters.find((node) => node.name === `${this.#ordererPrefix}${by}`) ?? voters[0];
     const block = buildBlock({
       crypto,
       signer: signerOfNode(proposer!),
@@ -201,7 +205,7 @@ export class ModelChannel {
 
   /** Changes the voters as a leader does, one config block at a time. */
   exchange(voters: readonly Voter[]): void {
-    const wanted = voters.map(memberOf);
+    const wanted = voters.map((voter) => memberOf(voter, this.#ordererPrefix));
     const current = new Map(this.config.members.map(({ name, key }) => [name, key]));
     // A member with a new key is first removed, and then added again.
     const kept = this.config.members.filter(
@@ -225,7 +229,7 @@ export class ModelChannel {
   /** Continues with a single voter, as after `cairn recover`. */
   recover(id: number, approving: readonly Signer[] = this.#administrators.slice(0, 1)): void {
     const { channelId, hash: previousHash } = this.#state;
-    const orderer = parseOrdererName(`orderer${id}`);
+    const orderer = parseOrdererName(`${this.#ordererPrefix}${id}`);
     const next = recoveredConfig(this.config, { name: orderer, directory: ++this.#directories });
     const place = { channelId, previousHash, orderer };
     const approvals = approving.map((signer) => approveRecovery(signer, place));

@@ -1,8 +1,9 @@
 /** The API for applications that verify blocks and proofs themselves. It also runs in browsers. */
-export type { AttributedWriter, ProofSignature, VerifiedProof } from '@cairn/ledger';
+export type { AttributedWriter, ProofSignature, VerifiedProof, Writer } from '@cairn/ledger';
 export * from './compat/verification-exports.ts';
 export { ChannelPin } from './pin.ts';
 export type * from './supporting-types/verification.ts';
+export { createWriterLookup, formatAuthorKey, parseAuthorKey } from './verify/authors.ts';
 export { ForkError } from './verify/fork-error.ts';
 export { type FromSeveralOptions, fromSeveral } from './verify/from-several.ts';
 export {

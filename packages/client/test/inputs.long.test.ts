@@ -278,6 +278,7 @@ const probes: Readonly<Record<string, Probe | { readonly testedIn: string }>> = 
   'LightClient update maxAgeMs': probe(-1e9, /^failed STALE/),
   'verifyProof witnesses': probe(['no-such-witness'], /^failed/),
   'verifyProof policy': probe('quorum nobody', /^failed VERIFICATION_FAILED/),
+  'verifyProof organizations': probe([], /^ok .*"writer":null/),
   'verifyProof transaction': probe(
     { id: 'seat@1', payload: 'forged' },
     /^failed VERIFICATION_FAILED/,
