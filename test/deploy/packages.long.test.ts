@@ -200,6 +200,27 @@ for (const [at, client] of clients.entries()) {
     expect(done(process.execPath, 'both.mjs')).toBe('true format 0\ntrue format 1\n');
   });
 
+  test('require and import attribute the authors of the test ledger', () => {
+    const body = `startTestLedger({ writers: ['acme-shop'] }).then(async (ledger) => {
+  await ledger.channel.submit('pay 5', { id: 'payment-17', author: ledger.author('acme-shop') });
+  const writerOf = createWriterLookup(ledger.organizations);
+  const writer: Writer | null = writerOf((await ledger.channel.lookup('payment-17'))!);
+  console.log(writer?.organization, formatAuthorKey(parseAuthorKey(writer!.key)) === writer?.key);
+  await ledger.close();
+});`;
+    const code = `import { createWriterLookup, formatAuthorKey, parseAuthorKey, type Writer } from '@cairn/client/verification';
+import { startTestLedger } from '@cairn/testing';
+${body}`;
+    const files = ['authors.cts', 'authors.mts'];
+    for (const file of files) writeFileSync(join(project, file), code);
+    const compiler = join(checkout, 'node_modules', 'typescript', 'bin', 'tsc');
+    const types = ['--typeRoots', join(checkout, 'node_modules', '@types'), '--types', 'node'];
+    done(process.execPath, compiler, ...strict.slice(0, -1), 'node16', ...types, ...files);
+    for (const file of ['authors.cjs', 'authors.mjs']) {
+      expect(done(process.execPath, file)).toBe('acme true\n');
+    }
+  });
+
   test('the CLI submits and fetches', () => {
     const cairn = (...words: readonly string[]) =>
       done('node_modules/.bin/cairn', ...words, '-c', 'mychannel', '--dir', '.cairn');
@@ -226,11 +247,15 @@ for (const [at, client] of clients.entries()) {
     const input = join(project, 'browser.js');
     writeFileSync(
       input,
-      "export { LightClient, verifyProof } from '@cairn/client/verification';\n",
+      "export { createWriterLookup, LightClient, verifyProof } from '@cairn/client/verification';\n",
     );
     const bundle = await rolldown({ input, platform: 'browser', logLevel: 'silent' });
     const { output } = await bundle.generate({ format: 'esm' });
-    expect(output[0].exports.toSorted()).toEqual(['LightClient', 'verifyProof']);
+    expect(output[0].exports.toSorted()).toEqual([
+      'LightClient',
+      'createWriterLookup',
+      'verifyProof',
+    ]);
     expect(output[0].code.match(/node:[a-z]+|\brequire\(/g)).toBeNull();
   });
 

@@ -4,9 +4,10 @@
  *
  * The declarations of this file are published, so they may refer only to `@cairn/client`.
  */
-import { type ChannelClient, type Client, createClient } from '@cairn/client';
+import { type ChannelClient, type Client, createClient, type Signer } from '@cairn/client';
 import { rejectConditions } from '@cairn/client/internal';
 import { nodeCrypto, realClock, realRandom } from '@cairn/platform';
+import { TestAuthors } from './authors.ts';
 import { startMemoryOrderer } from './memory-orderer.ts';
 import { Outages } from './outages.ts';
 import { UnknownOutcomes } from './unknown-outcomes.ts';
@@ -15,6 +16,10 @@ import { UnknownOutcomes } from './unknown-outcomes.ts';
 export interface TestLedgerOptions {
   /** The names of the channels to create. Defaults to `['mychannel']`. */
   readonly channels?: readonly string[] | undefined;
+  /** The authors to create. `acme-shop` belongs to the organization `acme`. */
+  readonly authors?: readonly string[] | undefined;
+  /** Creates these authors too, and restricts `channels` to them. */
+  readonly writers?: readonly string[] | undefined;
 }
 
 /** A running in-process ledger. */
@@ -28,6 +33,10 @@ export interface TestLedger {
   readonly channel: ChannelClient;
   /** The genesis block of the first channel, for `verifyProof`. */
   readonly genesis: Uint8Array;
+  /** The authors' organization files, for `createWriterLookup` and `verifyProof`. */
+  readonly organizations: readonly string[];
+  /** Returns a value for the `author` option. */
+  author(name: string): Signer;
   /** Connects another client, which acts like a second instance of the application. */
   connect(): Client;
   /**
@@ -75,16 +84,23 @@ export interface TestLedger {
  * await ledger.close();
  */
 export async function startTestLedger(options: TestLedgerOptions = {}): Promise<TestLedger> {
-  const { channels = ['mychannel'], ...others } = options;
+  const { channels = ['mychannel'], authors: names, writers, ...others } = options;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) {
-    throw new TypeError(`startTestLedger has no option "${unknown}". The only option is channels.`);
+    throw new TypeError(
+      `startTestLedger has no option "${unknown}". Its options are channels, authors and writers.`,
+    );
   }
   if (!Array.isArray(channels) || channels.length === 0) {
     throw new TypeError('The option channels must be an array of one or more channel names.');
   }
+  const authors = new TestAuthors(names, writers);
   const outages = new Outages();
-  const orderer = await startMemoryOrderer(outages.broker, [...new Set(channels)]);
+  const orderer = await startMemoryOrderer(
+    outages.broker,
+    [...new Set(channels)],
+    authors.policies,
+  );
   const faults = new UnknownOutcomes();
   const administrator = nodeCrypto.createSigner(realRandom.bytes(32));
   const ports = { clock: realClock, random: realRandom, crypto: nodeCrypto, administrator };
@@ -110,6 +126,8 @@ export async function startTestLedger(options: TestLedgerOptions = {}): Promise<
     client,
     channel: client.channel(channels[0], { genesis }),
     genesis,
+    organizations: authors.organizations,
+    author: (name) => authors.signerOf(name),
     connect,
     injectUnknownOutcome(fault) {
       rejectConditions('injectUnknownOutcome', fault, ['committed']);

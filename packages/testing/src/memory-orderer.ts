@@ -8,6 +8,7 @@ import {
   isName,
   type OrdererName,
   orThrow,
+  type Policies,
   parseChannelName,
   parseOrdererName,
 } from '@cairn/ledger';
@@ -39,6 +40,7 @@ export interface MemoryOrderer {
 export async function startMemoryOrderer(
   broker: MemoryBroker,
   names: readonly string[],
+  policies: Policies = {},
 ): Promise<MemoryOrderer> {
   const channels = names.map(parseChannelName);
   const lifetime = new AbortController();
@@ -48,7 +50,7 @@ export async function startMemoryOrderer(
   const { orderer, key } = first;
   const members = [{ name: FIRST_ORDERER, key, role: 'voter' as const }];
   const blocks = channels.map((channel) => {
-    const definition = { channel, createdMs: clock.wallMs(), members };
+    const definition = { channel, createdMs: clock.wallMs(), members, policies };
     const config = initialConfig(definition, () => orderer.identity.directory);
     return genesisBlock(config, nodeCrypto).bytes;
   });
