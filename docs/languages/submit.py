@@ -6,6 +6,7 @@ Store the id with your own record before you submit. A retry with the same id an
 creates a second transaction, even after a crash. Set CAIRN_TOKEN if the gateway requires a token.
 
 With a writer's seed file, the transaction is signed. Only that needs PyNaCl (Debian: python3-nacl).
+To commit several transactions together, import this file and call submit_atomic.
 """
 import base64
 import binascii
@@ -26,6 +27,11 @@ import urllib.request
 
 class Rejected(Exception):
     """The request is invalid or not allowed, so repeating it does not help."""
+
+    def __init__(self, message, conflicts=()):
+        super().__init__(message)
+        # After BATCH_CONFLICT, these are the ids and versions that are already taken.
+        self.conflicts = list(conflicts)
 
 
 class OutcomeUnknown(Exception):
@@ -72,8 +78,8 @@ def post(request):
         return {"error": {"retryable": True, "message": message}}
     with contextlib.suppress(ValueError, KeyError, TypeError):
         reply = json.loads(body)
-        # A lookup also has status 200, but only a receipt has "duplicate".
-        if (reply["status"] == 200 and "duplicate" in reply) or "retryable" in reply["error"]:
+        # A lookup also has status 200, but only a receipt has "duplicate". A batch returns "receipts".
+        if (reply["status"] == 200 and ("duplicate" in reply or "receipts" in reply)) or "retryable" in reply["error"]:
             return reply
     message = f"{request.host} returned HTTP {response.status} without a receipt: {body[:200]!r}."
     if response.status == 413:
@@ -99,35 +105,72 @@ def read_author(seed_file):
     return SigningKey(data[2:34])
 
 
-def signature_headers(author, channel_id, transaction_id, payload):
-    """Signs a transaction, as specified under "Signatures" in docs/reference/format.md."""
+def sign(author, channel_id, transaction_id, payload):
+    """Returns the public key and the signature, as specified under "Signatures" in docs/reference/format.md."""
+    if channel_id is None:
+        raise ValueError("A signature covers the channel id, so pass channel_id together with author.")
     if not re.fullmatch("[!-~]{1,64}", transaction_id):
         raise ValueError(f"The id {transaction_id!r} must be 1 to 64 printable ASCII characters without spaces.")
     public_key = bytes(author.verify_key)
     unsigned = bytes([1, 0, len(transaction_id)]) + transaction_id.encode() + payload
     leaf_hash = hashlib.sha256(b"\0" + unsigned).digest()
     message = b"cairn-transaction-v1\0" + bytes.fromhex(channel_id) + public_key + leaf_hash
-    return {
-        "Cairn-Author": base64.b32encode(with_checksum(b"\xa0" + public_key)).decode(),
-        "Cairn-Signature": author.sign(message).signature.hex(),
-    }
+    return base64.b32encode(with_checksum(b"\xa0" + public_key)).decode(), author.sign(message).signature.hex()
+
+
+def require_bytes(payload):
+    if not isinstance(payload, (bytes, bytearray, memoryview)):
+        raise TypeError(f"The payload must be bytes, not {type(payload).__name__}. Encode it first.")
+
+
+def channel_headers(channel_id):
+    if channel_id is not None and not re.fullmatch("[0-9a-f]{64}", channel_id):
+        raise ValueError(f"The channel id {channel_id!r} must be 64 lowercase hexadecimal characters.")
+    return {} if channel_id is None else {"Cairn-Channel-Id": channel_id}
 
 
 def submit(url, channel, transaction_id, payload, timeout_seconds=60, *, channel_id=None, author=None):
     """Returns the receipt. The payload is bytes, the channel id is hexadecimal, and the author is from read_author."""
     if not transaction_id:
         raise ValueError("A safe retry needs an id.")
-    if not isinstance(payload, (bytes, bytearray, memoryview)):
-        raise TypeError(f"The payload must be bytes, not {type(payload).__name__}. Encode it first.")
-    if channel_id is not None and not re.fullmatch("[0-9a-f]{64}", channel_id):
-        raise ValueError(f"The channel id {channel_id!r} must be 64 lowercase hexadecimal characters.")
-    headers = {} if channel_id is None else {"Cairn-Channel-Id": channel_id}
+    require_bytes(payload)
+    headers = channel_headers(channel_id)
     if author is not None:
-        if channel_id is None:
-            raise ValueError("A signature covers the channel id, so pass channel_id together with author.")
-        headers.update(signature_headers(author, channel_id, transaction_id, payload))
+        headers["Cairn-Author"], headers["Cairn-Signature"] = sign(author, channel_id, transaction_id, payload)
     query = urllib.parse.urlencode({"id": transaction_id})
     request = urllib.request.Request(f"{url}/v1/channels/{channel}/transactions?{query}", payload, headers)
+    return post_until_decided(request, transaction_id, timeout_seconds)
+
+
+def submit_atomic(url, channel, items, timeout_seconds=60, *, channel_id=None, author=None):
+    """Commits all items or none, and returns their receipts. The author signs each item.
+
+    submit_atomic(url, "mychannel", [
+        {"id": "payment-17", "payload": b'{"from":"account-7","to":"account-9","amount":30}'},
+        {"key": "account-7", "after": 11, "payload": b'{"amount":-30,"balance":70}'},
+        {"key": "account-9", "after": 4, "payload": b'{"amount":30,"balance":55}'},
+    ], channel_id=channel_id, author=read_author("billing.signing.nk"))
+    """
+    headers = {**channel_headers(channel_id), "Content-Type": "application/json"}
+    transactions = []
+    for item in items:
+        require_bytes(item.get("payload"))
+        is_version = "key" in item and type(item.get("after")) is int
+        if is_version == ("id" in item):
+            raise ValueError('Each item needs either "id", or "key" and an integer "after".')
+        transaction = {**item, "payload": base64.b64encode(item["payload"]).decode()}
+        if author is not None:
+            # The signature covers the id of the new version.
+            transaction_id = f"{item['key']}@{item['after'] + 1}" if is_version else item["id"]
+            transaction["author"], transaction["signature"] = sign(author, channel_id, transaction_id, item["payload"])
+        transactions.append(transaction)
+    body = json.dumps({"transactions": transactions}).encode()
+    request = urllib.request.Request(f"{url}/v1/channels/{channel}/atomic-batches", body, headers)
+    return post_until_decided(request, "the same batch", timeout_seconds)["receipts"]
+
+
+def post_until_decided(request, description, timeout_seconds):
+    """Repeats the request until it is committed or rejected."""
     token = os.environ.get("CAIRN_TOKEN", "").strip()
     if token:
         request.add_header("Authorization", f"Bearer {token}")
@@ -141,9 +184,9 @@ def submit(url, channel, transaction_id, payload, timeout_seconds=60, *, channel
         if not error["retryable"] and error.get("cause") != "CHANNEL_NOT_FOUND":
             if error["code"] == "OUTCOME_UNKNOWN":
                 raise OutcomeUnknown(error["message"])
-            raise Rejected(f"{error['code']}: {error['message']}")
+            raise Rejected(f"{error['code']}: {error['message']}", error.get("conflicts", ()))
         if time.monotonic() > deadline:
-            raise OutcomeUnknown(f"{error['message']} Submit {transaction_id} again later.")
+            raise OutcomeUnknown(f"{error['message']} Submit {description} again later.")
         time.sleep(error.get("retryAfterMs", 500) / 1000 * random.uniform(1, 2))
 
 

@@ -111,6 +111,41 @@ describe('an example program', () => {
       });
       expect((await submit('payment+18', channelId, seedOf('billing'))).stdout).toBe(stdout);
 
+      // The items are a Python expression.
+      const submitAtomic = async (items: string, user = 'billing') => {
+        const code = `import json, runpy, sys
+example = runpy.run_path(sys.argv[1])
+author = example["read_author"](sys.argv[4])
+try:
+    print(json.dumps(example["submit_atomic"](sys.argv[2], "signed", ${items}, channel_id=sys.argv[3], author=author)))
+except example["Rejected"] as error:
+    print(json.dumps({"message": str(error), "conflicts": error.conflicts}))`;
+        const parameters = [exampleAt('submit.py'), url, channelId, seedOf(user)];
+        return JSON.parse((await run(PYTHON, ['-c', code, ...parameters])).stdout);
+      };
+      const transfer = (id: string, after: number) =>
+        `[{"id": "${id}", "payload": bytes([255, 0])}, {"key": "account-7", "after": ${after}, "payload": b"-5"}]`;
+      for (const duplicate of [false, true]) {
+        expect(await submitAtomic(transfer('payment-19', 0))).toMatchObject([
+          { id: 'payment-19', index: 0, duplicate },
+          { id: 'account-7@1', index: 1, duplicate },
+        ]);
+      }
+      expect(await read('/transactions/payment-19?payload')).toMatchObject({
+        authorVerified: true,
+        payload: '/wA=',
+      });
+      expect(await submitAtomic(transfer('payment-20', 0))).toMatchObject({
+        message: expect.stringMatching(/^BATCH_CONFLICT/),
+        conflicts: [{ id: 'account-7@1' }],
+      });
+      expect(await submitAtomic(transfer('payment-20', 1), 'mallory')).toMatchObject({
+        message: expect.stringMatching(/^NOT_A_WRITER/),
+      });
+      await expect(submitAtomic('[{"key": "account-7", "payload": b"-5"}]')).rejects.toThrow(
+        'ValueError: Each item needs',
+      );
+
       await expect(submit('a')).rejects.toThrow('Rejected: NOT_SIGNED');
       await expect(submit('a', channelId, seedOf('mallory'))).rejects.toThrow('NOT_A_WRITER');
       await expect(submit('a', '0'.repeat(64), seedOf('billing'))).rejects.toThrow(
