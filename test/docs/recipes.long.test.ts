@@ -1,6 +1,6 @@
 /** Runs the step-by-step guides verbatim on one cluster. */
 import { execFile, spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { delimiter, dirname, join } from 'node:path';
@@ -183,5 +183,16 @@ describe('docs/guides/writers.md', () => {
       expect(comparable(stdout + stderr), command).toBe(comparable(output));
     }
     expect(await programsOf(page)).toEqual(['']);
+  });
+
+  test('quotes a reader whose own tests pass', async () => {
+    const folder = join(project, 'shared-accounts');
+    cpSync(join(checkout, 'docs/examples/shared-accounts'), folder, { recursive: true });
+    writeFileSync(join(folder, 'package.json'), '{ "type": "module" }');
+    const source = readFileSync(join(folder, 'balances.js'), 'utf8');
+    for (const part of fencesIn(page, 'js')[0]!.split('// ...\n')) expect(source).toContain(part);
+    const tests = join(folder, 'balances.test.js');
+    const report = await run(process.execPath, '--test', '--test-reporter=tap', tests);
+    expect(report).toMatch(/^# pass [1-9]\d*\n# fail 0$/m);
   });
 });
