@@ -10,10 +10,7 @@ const guide = (anchor: string) => commandsIn(`../guides/organizations.md#${ancho
 const variablesOf = (name: string) => `mkdir -p ${name}; cp ${PACKAGE} ${name}; cd ${name}
 export ORG=${name} HOST=${name}-host PORT=6222 CAIRN_DIR=$PWD/cluster
 `;
-const addOthers = `for other in ${organizations.join(' ')}; do
-  [ $other = $ORG ] || cairn organization add ../$other/$other.yaml
-done
-`;
+const addOthers = `cairn organization add ${organizations.map((it) => `../${it}/${it}.yaml`).join(' ')}\n`;
 const propose = `echo 'channel: trade' > trade.yaml
 until cairn channel create -f trade.yaml --out ../trade.genesis; do sleep 1; done
 `;

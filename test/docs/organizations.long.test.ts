@@ -4,7 +4,6 @@
  */
 import { execFile, spawnSync } from 'node:child_process';
 import {
-  appendFileSync,
   copyFileSync,
   cpSync,
   mkdirSync,
@@ -43,25 +42,27 @@ function scriptsIn(heading: string) {
     }));
 }
 
-/** Records each command, and gives each organization its own ports. */
+/** Gives each organization its own ports. */
 const wrapper = `#!/bin/sh
-echo "$*" >> commands.txt
 case "$*" in
   init*) set -- "$@" --nats-port $((PORT + 1)) --http-port $((PORT + 2)) --operations-port $((PORT + 5)) ;;
 esac
 exec "${process.execPath}" "${cairnProgram}" "$@" --dir "$CAIRN_DIR"
 `;
 
-const hasOpenSsl3 = /^OpenSSL [3-9]/.test(`${spawnSync('openssl', ['version']).stdout}`);
+const hasOpenSsl = spawnSync('openssl', ['version']).status === 0;
 
-describe.skipIf(!hasOpenSsl3)('in the guide', () => {
+describe.skipIf(!hasOpenSsl)('in the guide', () => {
   let root: GuardedDirectory;
   let firstPort: number;
   const dirOf = (party: string) => join(root.path, party, 'cluster');
+  const seedOf = (party: string) => join(dirOf(party), 'keys', `${party}-shop.signing.nk`);
   const as = (party: string) => commandsIn(dirOf(party));
   const infoAt = async (party: string) =>
     JSON.parse(await as(party).done('channel', 'info', '-c', 'trade', '--json')).config;
   const exchanged: string[] = [];
+  /** Every command that has succeeded, whether or not it is `cairn`. */
+  const commands: string[] = [];
 
   async function runInShell(party: string, script: string): Promise<string> {
     const env = {
@@ -73,7 +74,10 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
       PATH: [join(root.path, 'bin'), process.env.PATH].join(delimiter),
     };
     const options = { cwd: join(root.path, party), env };
-    return (await promisify(execFile)('bash', ['-ec', script], options)).stdout;
+    // The trace has a line for each command, and so for each iteration of a loop.
+    const { stdout, stderr } = await promisify(execFile)('bash', ['-exc', script], options);
+    commands.push(...(stderr.match(/(?<=^\++ ).*/gm) ?? []));
+    return stdout;
   }
 
   /** Runs plain commands in this process, which saves the startup time of each. */
@@ -81,7 +85,6 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
     const cwd = join(root.path, party);
     let output = '';
     for (const line of script.trim().split('\n')) {
-      appendFileSync(join(cwd, 'commands.txt'), `${line}\n`);
       const words = wordsOf(line)
         .slice(1)
         .map((word) => (/\.(yaml|genesis)$/.test(word) ? join(cwd, word) : word));
@@ -89,6 +92,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
         ? ['--yes']
         : [];
       output += await as(party).done(...words, ...reply);
+      commands.push(line);
     }
     return output;
   }
@@ -133,7 +137,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
     while (isLoading) {
       const id = `load-${receipts.length}`;
       const receipt = await client
-        .channel('trade')
+        .channel('trade', { author: seedOf('acme') })
         .submit(id, { id })
         .catch(() => null);
       if (receipt !== null) receipts.push(receipt);
@@ -208,7 +212,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
   });
 
   step(
-    'a channel starts only when every organization has joined, with at most eight commands each',
+    'a channel starts only when every organization has joined, after at most 20 commands in total',
     async () => {
       const [create, consent, use] = scriptsIn('Create a channel');
       expect(await play([create!])).toMatch(/2 of 3 for a change/);
@@ -229,10 +233,10 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
       const again = await as('acme').done('channel', 'join', '-f', genesis, '--yes', '--json');
       expect(JSON.parse(again)).toMatchObject({ state: 'prepared', waitingFor: ['globex-1'] });
       expect(await play([consent!], 'globex')).toContain('globex-1 joined trade');
-      for (const party of founders) {
-        const commands = readFileSync(join(root.path, party, 'commands.txt'), 'utf8');
-        expect(commands.trim().split('\n').length).toBeLessThanOrEqual(8);
-      }
+      expect(commands.filter((line) => line.startsWith('cairn up'))).toHaveLength(3);
+      expect(commands.length, commands.join('\n')).toBeLessThanOrEqual(20);
+      const unsigned = await as('acme').here('submit', '-c', 'trade', 'unsigned', '--json');
+      expect(unsigned.stdout).toContain('NOT_SIGNED');
       await play([use!]);
       load = runLoad();
       await untilOrdering();
@@ -307,12 +311,20 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
   step('a route certificate is renewed', async () => {
     const certificate = () => readFileSync(join(dirOf('initech'), 'tls', 'nats.pem'), 'utf8');
     const before = certificate();
-    const [setup] = scriptsIn('Set up each organization');
-    const [, issueCertificate] = setup!.script.match(/^openssl (.*\\\n)*.*\n/gm)!;
-    await shell('initech', issueCertificate!);
     await play(scriptsIn('Renew a certificate'));
     expect(certificate()).not.toBe(before);
     await untilConnected('initech');
+    await untilOrdering();
+  });
+
+  step('a CA is replaced, and the routes return once the others have added the file', async () => {
+    await shell(
+      'initech',
+      'mv $CAIRN_DIR/tls $CAIRN_DIR/tls.old\ncairn organization export --out initech.yaml --yes',
+    );
+    for (const party of ['acme', 'globex'])
+      await shell(party, 'cairn organization add initech.yaml\n');
+    await untilConnected(...founders);
     await untilOrdering();
   });
 
@@ -332,7 +344,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
   step('a removed organization can neither read nor write, and keeps its blocks', async () => {
     const early = await as('acme').here('organization', 'remove', 'initech');
     expect(early.stderr).toMatch(
-      /trade still lists initech-1 and the administrator of initech.*--yes/,
+      /trade still lists initech-1.* the administrator of initech.*--yes/,
     );
     const nkey = join(dirOf('globex'), 'keys', 'globex-client.nk');
     const blind = await as('acme').here('organization', 'remove', 'initech', '--nkey', nkey);
@@ -340,11 +352,20 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
     const scripts = scriptsIn('Remove an organization');
     await play(scripts.slice(0, -1));
     await untilVoters('acme-2', 'globex-1', 'umbrella-1');
-    await as('acme').done('submit', '-c', 'trade', '--id', 'afterward', 'secret');
+    await as('acme').done(
+      'submit',
+      '-c',
+      'trade',
+      '--author',
+      'acme-shop',
+      '--id',
+      'afterward',
+      'secret',
+    );
     const limits = ['-c', 'trade', '--timeout-ms', '2000'];
     const [read, write] = await Promise.all([
       as('initech').here('fetch', '--id', 'afterward', ...limits),
-      as('initech').here('submit', '--id', 'intruder', 'x', ...limits),
+      as('initech').here('submit', '--author', 'initech-shop', '--id', 'intruder', 'x', ...limits),
     ]);
     expect([read.exitCode, write.exitCode]).not.toContain(0);
     expect((await as('acme').here('fetch', '--id', 'intruder', '-c', 'trade')).exitCode).toBe(3);
@@ -371,7 +392,7 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
       expect.objectContaining({ name: 'globex-1', id: nextNodeId, votes: true }),
     );
     await untilVoters('acme-2', 'globex-1', 'umbrella-1');
-    await as('globex').done('submit', '-c', 'trade', 'restored');
+    await as('globex').done('submit', '-c', 'trade', '--author', 'globex-shop', 'restored');
   });
 
   step('the channel recovers after two of three organizations lose their data', async () => {
@@ -412,7 +433,9 @@ describe.skipIf(!hasOpenSsl3)('in the guide', () => {
       await as(party).done('verify', '-c', 'trade');
     const client = await clientOf('umbrella');
     const repeated = await Promise.all(
-      receipts.map(({ id }) => client.channel('trade').submit(id, { id })),
+      receipts.map(({ id }) =>
+        client.channel('trade', { author: seedOf('acme') }).submit(id, { id }),
+      ),
     );
     expect(repeated).toMatchObject(
       receipts.map(({ blockHash }) => ({ blockHash, duplicate: true })),

@@ -167,7 +167,10 @@ export const elsewhere: readonly Elsewhere[] = [
   },
   {
     where: 'test/docs/organizations.long.test.ts',
-    commands: [/^cairn organization |\$ORG\b|ORG=|\btrade\b|initech/],
+    commands: [
+      /^cairn organization |\$ORG\b|ORG=|\btrade\b|initech/,
+      /^(policies:|writers:|EOF)$|tls\/nats\.pem/,
+    ],
   },
   {
     where: 'test/docs/import.long.test.ts',
