@@ -12,6 +12,7 @@ import {
   ALL,
   type check as checkWithPromtool,
   type InputSeries,
+  queryOf,
   type State,
   seriesOf,
 } from './synthetic.ts';
@@ -109,6 +110,28 @@ describe.skipIf(!hasVictoriaMetrics)('on VictoriaMetrics,', () => {
             .toEqual(valuesAt(seconds, await evaluate(query, seconds)));
       }
     }
+  });
+
+  test('a row without a runbook has no runbook label', async () => {
+    const inJob = await store(seriesOf([[60, {}]], { intervalSeconds: 5, marksStale: true }), 5);
+    const rows = await evaluate(inJob(queryOf('Problems', '')), 30);
+    expect(rows.map(({ labels }) => labels)).toEqual([
+      { code: 'NO_PROBLEMS', message: 'NO_PROBLEMS', nextStep: expect.any(String) },
+    ]);
+  });
+
+  test('the overview shows the current cause as soon as a second history ends', () => {
+    const monitor = { intervalSeconds: 5, marksStale: true };
+    const rival = {
+      series: 'cairn:rival_leader{job="cairn",instance="orderer3",channel="mychannel"}',
+      values: '1 1 1 1 0 stale',
+    };
+    const { targets } = dashboards.flatMap(panelsOf).find(({ title }) => title === 'Channels')!;
+    const cause = fillVariables(targets!.find(({ expr }) => expr.includes('TWO_HISTORIES'))!.expr);
+    return check([...seriesOf([[60, { down: [3] }]], monitor), rival], monitor, [
+      [cause, 15, ['code', 'TWO_HISTORIES']],
+      [cause, 20, ['code', 'MEMBER_DOWN']],
+    ]);
   });
 
   testStates(check);
