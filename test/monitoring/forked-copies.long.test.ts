@@ -1,6 +1,7 @@
 /** Evaluates the dashboards and the alert rules for a recovered channel whose old majority has returned. */
 import { describe, test } from 'vitest';
 import { hasPromtool } from './promtool.ts';
+import { guideQueryOf } from './state-cases.ts';
 import { type Check, check, firing, queryOf } from './synthetic.ts';
 
 const [DEGRADED, UNKNOWN, UNAVAILABLE] = [1, 2, 3];
@@ -157,6 +158,7 @@ describe.skipIf(!hasPromtool)('forked copies', () => {
         [queryOf('Health', 'health'), DEGRADED],
         [queryOf('Height', '{{channel}}'), 4],
         [queryOf('Cluster size', '{{channel}}'), 1],
+        [guideQueryOf('Cluster size'), 1],
         [queryOf('Blocks to certify', '{{channel}}'), 1],
         [queryOf('Problems', ''), ['code', 'CHANNEL_FORKED']],
         [queryOf('Problems', ''), ['member', 'orderer1', 'orderer2']],

@@ -24,6 +24,12 @@ const seriesIn = (state: State) =>
     monitor,
   );
 
+/** Returns the query in this row of the monitoring guide's table. */
+export function guideQueryOf(row: string): string {
+  const guide = readFileSync(join(checkout, 'docs', 'operations', 'monitoring.md'), 'utf8');
+  return new RegExp(`^\\| ${row} \\| \`(.+?)\``, 'm').exec(guide)![1]!;
+}
+
 export function testStates(check: typeof checkWithPromtool): void {
   const oneDown = ['MEMBER_DOWN', 'NO_SPARE'];
   test.each<[string, State, number, string, string[], string[]]>([
@@ -62,14 +68,10 @@ export function testStates(check: typeof checkWithPromtool): void {
     ]),
   );
 
-  test("the guide's one-line queries show a failover", () => {
-    const guide = readFileSync(join(checkout, 'docs', 'operations', 'monitoring.md'), 'utf8');
-    const queryFor = (row: string): string =>
-      new RegExp(`^\\| ${row} \\| \`(.+?)\``, 'm').exec(guide)![1]!;
-    return check(seriesIn({ down: [1] }), monitor, [
-      [queryFor('Leader'), NOW_SECONDS, ['leader', 'orderer2']],
-      [queryFor('Cluster size'), NOW_SECONDS, 3],
-      [queryFor('Verdict'), NOW_SECONDS, DEGRADED],
-    ]);
-  });
+  test("the guide's one-line queries show a failover", () =>
+    check(seriesIn({ down: [1] }), monitor, [
+      [guideQueryOf('Leader'), NOW_SECONDS, ['leader', 'orderer2']],
+      [guideQueryOf('Cluster size'), NOW_SECONDS, 3],
+      [guideQueryOf('Verdict'), NOW_SECONDS, DEGRADED],
+    ]));
 }
