@@ -163,10 +163,11 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
 
   const isOfAlerts = (expression: string): boolean =>
     /^[(\s]*sum by \([^)]*\) \(ALERTS/.test(expression);
-  /** These need an archive, PostgreSQL, an incompatible release, TLS or an access log. */
+  /** These need an archive, PostgreSQL, a gateway, an incompatible release, TLS or an access log. */
   const absentHere = [
     'cairn_archive_',
     'cairn_postgres_',
+    'cairn_http_waiting_channels',
     'cairn_raft_unread_peer_version',
     'cairn_transport_certificate_expire_timestamp_seconds',
     'cairn_http_certificate_expire_timestamp_seconds',
@@ -234,7 +235,7 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
 
   test("records all of Fabric's metric names", async () => {
     const names = rules.flatMap(({ record }) => record ?? []);
-    const ofTrouble = /^cairn:(by_target:)?(problem|channel_(?!known)|\w*alert)/;
+    const ofTrouble = /^cairn:(by_target:)?(problem|rival_leader|channel_(?!known)|\w*alert)/;
     for (const name of names.filter((each) => !ofTrouble.test(each)))
       await until(name, async () => (await query(name)).length > 0);
   });
