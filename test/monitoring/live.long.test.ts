@@ -236,8 +236,9 @@ describe.skipIf(program === null).sequential('Prometheus next to a cluster', () 
   test("records all of Fabric's metric names", async () => {
     const names = rules.flatMap(({ record }) => record ?? []);
     const ofTrouble = /^cairn:(by_target:)?(problem|rival_leader|channel_(?!known)|\w*alert)/;
+    // Some groups run every 15 s, and their first evaluation can precede the first scrape.
     for (const name of names.filter((each) => !ofTrouble.test(each)))
-      await until(name, async () => (await query(name)).length > 0);
+      await until(name, async () => (await query(name)).length > 0, 40_000);
   });
 
   test('has every metric that the rules use', async () => {
