@@ -4,16 +4,18 @@
  */
 import { isUtf8 } from 'node:buffer';
 import type { StreamedTransaction } from '@cairn/client';
+import { describeWriter, type KnownWriter } from '@cairn/cluster';
 import { encodeKey, readableText, showCodePoint } from '@cairn/ledger';
 import { hexText } from './present.ts';
 
 export interface CsvOptions {
-  /** Optional, because released programs depend on the number of columns. */
+  /** These columns are optional, because released programs depend on the number of columns. */
   readonly dateColumn: boolean;
+  readonly names?: boolean;
 }
 
-export const formatCsvHeader = ({ dateColumn }: CsvOptions): string =>
-  `time,block,index,id,key,author,payload${dateColumn ? ',local_date' : ''}`;
+export const formatCsvHeader = ({ dateColumn, names }: CsvOptions): string =>
+  `time,block,index,id,key,author,payload${dateColumn ? ',local_date' : ''}${names ? ',writer' : ''}`;
 
 /**
  * Spreadsheets evaluate even quoted cells, and some trim whitespace or accept full-width signs. A
@@ -54,11 +56,16 @@ function describeAuthor({ author, authorVerified }: StreamedTransaction): string
   return authorVerified ? encodeKey(author) : `(invalid signature) ${encodeKey(author)}`;
 }
 
-export function formatCsvRow(transaction: StreamedTransaction, { dateColumn }: CsvOptions): string {
+export function formatCsvRow(
+  transaction: StreamedTransaction,
+  { dateColumn, names }: CsvOptions,
+  writer?: KnownWriter,
+): string {
   const { timestamp, timestampMs, block, index, id, key = '', payload } = transaction;
   // Decoding invalid UTF-8 throws internally, which is slow.
   const text = isUtf8(payload) ? readableText(payload) : null;
   const texts = [id, key, describeAuthor(transaction), text ?? hexText(payload)];
   const date = dateColumn ? `,${formatLocalDate(timestampMs)}` : '';
-  return `"${timestamp}",${block},${index},${texts.map(formatCell).join(',')}${date}`;
+  const name = names ? `,${formatCell(writer === undefined ? '' : describeWriter(writer))}` : '';
+  return `"${timestamp}",${block},${index},${texts.map(formatCell).join(',')}${date}${name}`;
 }

@@ -9,6 +9,7 @@ import {
   showSeparators,
   type Transaction,
 } from '@cairn/ledger';
+import { formatList } from '@cairn/toolkit';
 import { stringify } from 'yaml';
 import { paint, warningLine } from './terminal.ts';
 
@@ -61,8 +62,23 @@ export function payloadPreview(payload: Uint8Array, width: number): string {
 
 type ShownBlock = HeaderJson & { readonly transactions: readonly Transaction[] };
 
+/** A writer's name, and the indexes of the transactions that it has signed in one block. */
+type BlockWriter = readonly [name: string, indexes: readonly number[]];
+
+const SHOWN_INDEXES_MAX = 10;
+
+function writerRow([name, indexes]: BlockWriter): string[] {
+  const noun = indexes.length === 1 ? 'transaction' : 'transactions';
+  return ['writer', `${name}: ${noun} ${formatList(indexes, SHOWN_INDEXES_MAX)}`];
+}
+
 /** `width` is the terminal width in columns. */
-export function blockView(block: ShownBlock, shownMax: number, width: number): string {
+export function blockView(
+  block: ShownBlock,
+  shownMax: number,
+  width: number,
+  writers: readonly BlockWriter[] = [],
+): string {
   const { channel, number, kind, transactions } = block;
   const rows = [
     ['hash', paint('cyan', block.hash)],
@@ -74,6 +90,7 @@ export function blockView(block: ShownBlock, shownMax: number, width: number): s
     ['configuration', `block ${block.configNumber}`],
     ['transactions', `${block.transactionCount} in ${block.bodyBytes} bytes`],
     ['channel id', block.channelId],
+    ...writers.map(writerRow),
   ];
   const title = `Block ${number} of ${channel}${kind === 'config' ? ' (configuration)' : ''}`;
   const heading = `${paint('bold', title)}\n${factTable(rows)}\n\n`;
@@ -101,11 +118,13 @@ export function transactionLine(
   label: string,
   { timestamp, block, payload }: Transaction & Pick<TransactionPosition, 'timestamp' | 'block'>,
   color = paint,
+  writer?: string,
 ): string {
   const position = color('dim', `${timestamp}  block ${block}`);
+  const name = writer === undefined ? '' : `${color('cyan', writer)}  `;
   const text = readableText(payload);
   const shown = text === null ? hexText(payload) : showSeparators(text.replace(/\r?\n$/, ''));
-  return `${color('bold', label.padStart(6))}  ${position}  ${shown}`;
+  return `${color('bold', label.padStart(6))}  ${position}  ${name}${shown}`;
 }
 
 /** The time shown is the block timestamp, taken from the leader's clock when it cut the block. */

@@ -3,6 +3,7 @@
  * No filter or format hides a recovery: each one is reported on standard error.
  */
 import type { StreamedTransaction, TransactionGroup, VerifiedBlock } from '@cairn/client';
+import type { ClusterDirectory, KnownWriter } from '@cairn/cluster';
 import {
   asHash,
   authorsOf,
@@ -20,6 +21,7 @@ import { type CsvOptions, formatCsvHeader, formatCsvRow } from './csv.ts';
 import { type Bound, type Bounds, idOf, Period, type Span } from './period.ts';
 import { blockLine, transactionLine } from './present.ts';
 import { paint, type Terminal, warningLine } from './terminal.ts';
+import { WriterNames } from './writer-names.ts';
 
 export interface TrailOptions extends Bounds, CsvOptions {
   readonly json: boolean;
@@ -40,19 +42,28 @@ export class TrailPrinter {
   readonly #terminal: Terminal;
   readonly #options: TrailOptions;
   readonly #crypto: Crypto;
+  readonly #names: WriterNames | null;
   #hasHeader = false;
   #rowCount = 0;
 
   /** `crypto` verifies the authors' signatures, and may already know the results. */
-  constructor(terminal: Terminal, options: TrailOptions, crypto = nodeCrypto) {
+  constructor(
+    {
+      terminal,
+      clusterDir,
+    }: { readonly terminal: Terminal; readonly clusterDir: ClusterDirectory },
+    options: TrailOptions,
+    crypto = nodeCrypto,
+  ) {
     this.#crypto = crypto;
     this.#terminal = terminal;
     this.#options = options;
     this.period = new Period(options);
-    const { transactions, csv, keyPrefix, since, until } = options;
+    const { transactions, csv, names = false, keyPrefix, since, until } = options;
+    this.#names = names ? new WriterNames(clusterDir, terminal) : null;
     // An id can divide a block.
     this.printsTransactions =
-      transactions || csv || (keyPrefix ?? idOf(since) ?? idOf(until)) !== undefined;
+      transactions || csv || names || (keyPrefix ?? idOf(since) ?? idOf(until)) !== undefined;
   }
 
   /**
@@ -120,16 +131,24 @@ export class TrailPrinter {
     recovery: Recovery | null,
   ): void {
     const terminal = this.#terminal;
+    const names = this.#names;
+    names?.refresh();
     if (transactions.length > 0) this.printed++;
     if (this.#options.csv) {
-      this.#printRows(transactions.map((each) => formatCsvRow(each, this.#options)));
+      this.#printRows(
+        transactions.map((each) => formatCsvRow(each, this.#options, names?.writerOf(each))),
+      );
     } else if (this.#options.json) {
-      const group = { position, transactions: transactions.map(jsonOfStreamed) };
+      const shown = transactions.map((each) => jsonOfStreamed(each, names?.writerOf(each)));
+      const group = { position, transactions: shown };
       terminal.print(JSON.stringify(recovery ? { ...group, recovery } : group));
     } else if (transactions.length > 0) {
       // Stripping colors from redirected output would take longer than verifying the blocks.
       const color: typeof paint = terminal.liveOutput ? paint : (_style, text) => text;
-      terminal.print(transactions.map((each) => transactionLine(each.id, each, color)).join('\n'));
+      const lines = transactions.map((each) =>
+        transactionLine(each.id, each, color, names?.describe(each)),
+      );
+      terminal.print(lines.join('\n'));
     }
   }
 
@@ -157,7 +176,7 @@ export const matchesKeyPrefix = (id: string, keyPrefix: string | undefined): boo
 function selectTransactions(
   block: VerifiedBlock,
   { start, end }: Span,
-  { keyPrefix, json, csv }: TrailOptions,
+  { keyPrefix, json, csv, names }: TrailOptions,
   crypto: Crypto,
 ): StreamedTransaction[] {
   if (block.kind !== 'data') return [];
@@ -168,8 +187,8 @@ function selectTransactions(
     if (index < start || index >= end || !matchesKeyPrefix(each.id, keyPrefix)) continue;
     const keyed = parseVersionId(each.id);
     const position = { block: number, index, blockHash, timestamp, timestampMs, certified };
-    // Checking a signature is slow, and the text format does not show the author.
-    const showsAuthor = each.author !== undefined && (json || csv);
+    // Checking a signature is slow, and the text format shows the author only with --names.
+    const showsAuthor = each.author !== undefined && (json || csv || names);
     const authorship = showsAuthor
       ? { authorVerified: authorsOf(crypto).isSigned(each, channelId) }
       : null;
@@ -182,7 +201,7 @@ function selectTransactions(
 const toBase64 = (payload: Uint8Array): string => (payload as Buffer).toString('base64');
 
 /** Has the fields of the client's `jsonOfGroup`, which would copy each transaction twice more. */
-function jsonOfStreamed(each: StreamedTransaction) {
+function jsonOfStreamed(each: StreamedTransaction, writer: KnownWriter | undefined) {
   const { id, payload, author, signature } = jsonOfTransaction(each, toBase64);
   const {
     key,
@@ -209,5 +228,6 @@ function jsonOfStreamed(each: StreamedTransaction) {
     timestamp,
     timestampMs,
     certified,
+    writer,
   };
 }

@@ -9,7 +9,7 @@ import { createVerifiedBlock } from '@cairn/client/internal';
 import { type Block, type BlockHeader, type ChainState, nodeNameOf } from '@cairn/ledger';
 import { exitCodes } from '@cairn/platform';
 import { formatCount, usageError, verificationFailed } from '@cairn/toolkit';
-import { quoteForShell, type Result, type Session } from '../framework/command.ts';
+import { type CommandSession, quoteForShell, type Result } from '../framework/command.ts';
 import { withStateFileName } from '../given-file.ts';
 import {
   type Bounds,
@@ -32,10 +32,11 @@ import { SignatureLookahead } from './signature-lookahead.ts';
 export async function followArchive(
   address: string,
   input: ArchiveInput & TrailOptions,
-  { terminal, signal }: Session,
+  session: CommandSession,
 ): Promise<Result> {
+  const { terminal, signal } = session;
   const lookahead = new SignatureLookahead();
-  const printer = new TrailPrinter(terminal, input, lookahead.crypto);
+  const printer = new TrailPrinter(session, input, lookahead.crypto);
   let last: BlockHeader | undefined;
   try {
     const archive = await openArchive(address, input, signal);

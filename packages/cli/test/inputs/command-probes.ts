@@ -284,6 +284,8 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'history --until': ['1d', /"b"/],
   'history --limit': ['1', /"b"/],
   'history --reverse': [true, /"b".*\n.*"a"/],
+  'history --names': [true, /unsigned/],
+  'follow --names': testedIn('packages/cli/test/outages/names.long'),
   'history --newest --reverse': { unprobed: 'It states what --newest does anyway.' },
   'follow --archive --transactions': [true, /^payment-1 .*first$/m],
   'follow --archive --key-prefix': ['acc', /first$/m],

@@ -1,7 +1,7 @@
 /** The names of the authors that a cluster directory knows: its users, and organizations' writers. */
 import { existsSync } from 'node:fs';
 import { decodeKey, LedgerError, type ListedWriter } from '@cairn/ledger';
-import { listFileStems } from '@cairn/toolkit';
+import { describeFailure, listFileStems } from '@cairn/toolkit';
 import { publicKeyOf, resolveSigningKeys } from './keys.ts';
 import { type OrganizationFile, readOrganizationFile } from './organization-file.ts';
 import { organizationOf } from './own-organization.ts';
@@ -49,21 +49,65 @@ export function isStillInUse(writer: ListedWriter, users: ReturnType<typeof user
   return user === undefined ? writer.kind === 'external' : (user.key ?? writer.key) === writer.key;
 }
 
-export function knownWriters(clusterDir: ClusterDirectory): KnownWriter[] {
-  const own = organizationOf(clusterDir);
-  const users = userKeys(clusterDir);
-  const listed = readWritersFiles(clusterDir).flatMap(({ name: organization, writerList }) => {
+export const knownWriters = (clusterDir: ClusterDirectory): KnownWriter[] =>
+  mergeWriters(
+    clusterDir,
+    organizationOf(clusterDir),
+    userKeys(clusterDir),
+    readWritersFiles(clusterDir),
+  );
+
+/**
+ * Like `knownWriters`, for display: skips whatever it cannot read. An application's account may lack
+ * access to the users and their seeds, so only an organization's file calls for a warning.
+ */
+export function readableWriters(clusterDir: ClusterDirectory) {
+  const warnings: string[] = [];
+  const warn = (error: unknown) =>
+    warnings.push(`Some writers cannot be named: ${describeFailure(error).message}`);
+  const files = (
+    tryRead(() => listFileStems(clusterDir.writersDirectory, '.yaml'), warn) ?? []
+  ).flatMap((name) => tryRead(() => readWritersFile(clusterDir, name), warn) ?? []);
+  const users = tryRead(() =>
+    readUsers(clusterDir).map(({ name }) => ({
+      name,
+      key: tryRead(() => publicKeyOf(clusterDir.signingSeed(name))),
+    })),
+  );
+  const own = tryRead(() => organizationOf(clusterDir));
+  return { writers: mergeWriters(clusterDir, own, users, files), warnings };
+}
+
+function tryRead<T>(read: () => T, onError?: (error: unknown) => void): T | null {
+  try {
+    return read();
+  } catch (error) {
+    onError?.(error);
+    return null;
+  }
+}
+
+/** If `users` is null, they are unknown, and the directory's own export is taken at its word. */
+function mergeWriters(
+  clusterDir: ClusterDirectory,
+  own: string | null,
+  users: ReturnType<typeof userKeys> | null,
+  files: readonly OrganizationFile[],
+): KnownWriter[] {
+  const listed = files.flatMap(({ name: organization, writerList }) => {
     const isRemoved = organization !== own && !existsSync(clusterDir.organization(organization));
     return (writerList?.writers ?? []).map((writer): KnownWriter => {
       const isCurrent =
-        organization === own ? isStillInUse(writer, users) : writer.kind !== 'retired';
+        organization === own && users !== null
+          ? isStillInUse(writer, users)
+          : writer.kind !== 'retired';
       const state = isRemoved ? 'removed' : isCurrent ? 'current' : 'retired';
       return { name: writer.name, key: writer.key, organization, state };
     });
   });
   const listedKeys = new Set(listed.map(({ key }) => key));
   const state = own === null ? 'current' : 'unexported';
-  const unlisted = users.flatMap(({ name, key }): KnownWriter[] =>
+  const unlisted = (users ?? []).flatMap(({ name, key }): KnownWriter[] =>
     key === null || listedKeys.has(key) ? [] : [{ name, key, organization: own, state }],
   );
   return [...listed, ...unlisted];

@@ -8,13 +8,13 @@ import {
   type VerifiedBlock,
 } from '@cairn/client';
 import { jsonOfCommitted } from '@cairn/client/internal';
-import { type ClusterDirectory, describeWriter, knownWriters } from '@cairn/cluster';
-import { encodeKey } from '@cairn/ledger';
+import { describeWriter, type KnownWriter } from '@cairn/cluster';
+import { asHash, authorsOf, fromHex } from '@cairn/ledger';
+import { getOrCreate, nodeCrypto } from '@cairn/platform';
 import { writeOutput } from '@cairn/platform/files';
 import { formatCount, nameSchema, notFound, usageError } from '@cairn/toolkit';
 import { z } from 'zod';
 import { defineCommand, type Result } from '../../framework/command.ts';
-import type { ConnectedSession } from '../../framework/connection.ts';
 import { withConnection } from '../../framework/connection.ts';
 import {
   argument,
@@ -27,6 +27,7 @@ import {
 } from '../../framework/options.ts';
 import { blockView, transactionView } from '../../terminal/present.ts';
 import type { Terminal } from '../../terminal/terminal.ts';
+import { WriterNames } from '../../terminal/writer-names.ts';
 import { printAbandoned } from './abandoned-blocks.ts';
 
 const SHOWN_TRANSACTIONS_MAX = 20;
@@ -100,40 +101,64 @@ interface Output {
   readonly bytes: Uint8Array;
   readonly name: string;
   readonly certified: boolean;
-  readonly json: unknown;
+  readonly json: () => unknown;
   readonly text: (width: number) => string;
 }
 
-const blockOutput = (found: VerifiedBlock): Output => ({
+/** Returns the known writers of a block, each with the indexes of the transactions that it signed. */
+function writersIn(block: VerifiedBlock, names: WriterNames) {
+  const channelId = asHash(fromHex(block.channelId));
+  const indexes = new Map<KnownWriter, number[]>();
+  for (const [index, transaction] of block.transactions.entries()) {
+    const writer = names.writerOf({
+      author: transaction.author,
+      get authorVerified() {
+        return authorsOf(nodeCrypto).isSigned(transaction, channelId);
+      },
+    });
+    if (writer !== undefined) getOrCreate(indexes, writer, () => []).push(index);
+  }
+  return [...indexes].map(([writer, transactions]) => ({ ...writer, transactions }));
+}
+
+const blockOutput = (found: VerifiedBlock, names: WriterNames): Output => ({
   bytes: found.bytes,
   certified: found.certified,
   name: `Block ${found.number}`,
-  json: { status: 200, block: found, certified: found.certified },
-  text: (width) => blockView(found, SHOWN_TRANSACTIONS_MAX, width),
+  json: () => {
+    const writers = writersIn(found, names);
+    return {
+      status: 200,
+      block: found,
+      certified: found.certified,
+      ...(writers.length > 0 && { writers }),
+    };
+  },
+  text: (width) => {
+    const writers = writersIn(found, names).map(
+      (each) => [describeWriter(each), each.transactions] as const,
+    );
+    return blockView(found, SHOWN_TRANSACTIONS_MAX, width, writers);
+  },
 });
 
-/** The name is a convenience, so a directory whose keys are unreadable must not fail the command. */
-function authorNameOf(found: CommittedTransaction, clusterDir: ClusterDirectory) {
-  try {
-    if (!found.authorVerified) return undefined;
-    const writer = knownWriters(clusterDir).find(({ key }) => key === encodeKey(found.author!));
-    return writer && describeWriter(writer);
-  } catch {
-    return undefined;
-  }
-}
-
-function transactionOutput(found: CommittedTransaction, session: ConnectedSession<Input>): Output {
-  const { channel } = session.input;
-  return {
-    bytes: found.payload,
-    certified: found.certified,
-    name: `The payload of ${found.id}`,
-    json: { status: 200, transaction: { channel, ...jsonOfCommitted(found) } },
-    text: () =>
-      transactionView(found, { ...found, channel }, authorNameOf(found, session.clusterDir)),
-  };
-}
+const transactionOutput = (
+  found: CommittedTransaction,
+  channel: string,
+  names: WriterNames,
+): Output => ({
+  bytes: found.payload,
+  certified: found.certified,
+  name: `The payload of ${found.id}`,
+  json: () => ({
+    status: 200,
+    transaction: { channel, ...jsonOfCommitted(found), writer: names.writerOf(found) },
+  }),
+  text: () => {
+    const writer = names.writerOf(found);
+    return transactionView(found, { ...found, channel }, writer && describeWriter(writer));
+  },
+});
 
 export const fetchCommand = defineCommand({
   name: 'fetch',
@@ -162,17 +187,21 @@ export const fetchCommand = defineCommand({
         'Cannot write binary data to a terminal. Pass a file name to --out, or use a pipe.',
       );
     }
+    const names = new WriterNames(session.clusterDir, terminal);
     const shown = await withConnection(input, session, async (connection) => {
       const channel = connection.client.channel(input.channel);
-      if ('id' in wanted) return transactionOutput(await find(channel, wanted.id), connection);
-      if (orderer !== undefined) return blockOutput(await channel.blockOf(orderer, wanted.block));
-      return await channel.block(wanted.block).then(blockOutput, async (error: unknown) => {
+      if ('id' in wanted)
+        return transactionOutput(await find(channel, wanted.id), input.channel, names);
+      if (orderer !== undefined)
+        return blockOutput(await channel.blockOf(orderer, wanted.block), names);
+      const block = await channel.block(wanted.block).catch(async (error: unknown) => {
         const isMissing = error instanceof CairnError && error.code === 'BLOCK_NOT_FOUND';
         if (isMissing) await noteIfId(channel, String(input.block), terminal);
         throw error;
       });
+      return blockOutput(block, names);
     });
-    const { bytes, json, name, certified } = shown;
+    const { bytes, name, certified } = shown;
     const caveat =
       'This block is not known to be certified by a majority of the voters. It may be new, or the channel may have been recovered.';
     const notes = certified ? [] : [caveat];
@@ -180,7 +209,10 @@ export const fetchCommand = defineCommand({
       terminal.printBytes(bytes);
       return { notes };
     }
-    if (out === undefined) return { json, text: shown.text(terminal.columns), notes };
+    // Naming the writers checks their signatures, so build only the format that is printed.
+    const json = input.json ? shown.json() : undefined;
+    if (out === undefined)
+      return input.json ? { json } : { text: shown.text(terminal.columns), notes };
     writeOutput(out, bytes);
     const written = `${name} (${formatCount(bytes.length, 'byte')}, verified) written to ${out}.`;
     return { json, notes: [...notes, written] };

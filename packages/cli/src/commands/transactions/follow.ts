@@ -118,6 +118,10 @@ export const followCommand = defineCommand({
     dateColumn: toggle(
       'With --csv, append the column local_date, by which a spreadsheet can group rows',
     ),
+    names: toggle(
+      "Add the name and organization of each transaction's verified author; implies --transactions",
+      { excludes: 'kind' },
+    ),
     keyPrefix: option(
       z.string().regex(KEY_PATTERN, 'must be the beginning of a key, such as account-').optional(),
       'Print only versions of the keys that start with this text; implies --transactions',
@@ -185,7 +189,7 @@ export const followCommand = defineCommand({
       const waits = new WaitState(terminalWaitLog(terminal));
       waits.watchConnection(bus);
       const channel = client.channel(name);
-      const printer = new TrailPrinter(terminal, input);
+      const printer = new TrailPrinter(session, input);
       try {
         let from = after ?? (input.from === 'next' ? undefined : input.from);
         if (!json && until === undefined) {

@@ -14,6 +14,8 @@ import {
 } from '../../framework/options.ts';
 import { timeSchema } from '../../since.ts';
 import { transactionLine } from '../../terminal/present.ts';
+import { paint } from '../../terminal/terminal.ts';
+import { WriterNames } from '../../terminal/writer-names.ts';
 
 export const historyCommand = defineCommand({
   name: 'history',
@@ -45,6 +47,7 @@ export const historyCommand = defineCommand({
     reverse: toggle('Print the newest version first'),
     limit: option(wholeNumber(1).optional(), 'Print at most this many versions'),
     newest: toggle('Print only the newest version, like --reverse --limit 1'),
+    names: toggle("Add the name and organization of each version's verified author"),
     ...connectionOptions,
   }),
   modes: {
@@ -61,11 +64,18 @@ export const historyCommand = defineCommand({
     return await withConnection(input, session, async ({ client }) => {
       terminal.endWithReader(exitCodes.done);
       const key = client.channel(input.channel).key(input.key);
+      const names = input.names ? new WriterNames(session.clusterDir, terminal) : null;
       let printed = 0;
       for await (const entry of key.history({ ...range, ...order, signal })) {
-        const shown = { version: entry.version, ...jsonOfCommitted(entry) };
+        const shown = {
+          version: entry.version,
+          ...jsonOfCommitted(entry),
+          writer: names?.writerOf(entry),
+        };
         terminal.print(
-          json ? JSON.stringify(shown) : transactionLine(String(entry.version), entry),
+          json
+            ? JSON.stringify(shown)
+            : transactionLine(String(entry.version), entry, paint, names?.describe(entry)),
         );
         printed++;
         await terminal.drain(signal);
