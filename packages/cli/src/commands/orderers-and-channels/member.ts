@@ -48,6 +48,7 @@ import {
   outOption,
   savedChangeResult,
 } from './channel/change.ts';
+import { reviewDryRun } from './channel/review.ts';
 
 const schema = z.object({
   action: argument(
@@ -143,7 +144,7 @@ function changeResult(sent: SentChange, session: MemberSession): Result {
   return {
     json,
     text: [...forks, done, `  ${describeFaultTolerance(settings)}`],
-    notes: changeNotes(sent),
+    notes: [...reviewDryRun(session.clusterDir, sent), ...changeNotes(sent)],
   };
 }
 

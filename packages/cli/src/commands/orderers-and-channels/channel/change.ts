@@ -18,7 +18,7 @@ import { typedCommand } from '../../../framework/typed-commands.ts';
 import { showChannelState } from '../../../show-state.ts';
 import { tick } from '../../../terminal/present.ts';
 import { paint, warningLine } from '../../../terminal/terminal.ts';
-import { indentLines, type Review, reviewChange } from './review.ts';
+import { indentLines, type Review, reviewChange, reviewDryRun } from './review.ts';
 
 export const changeOptions = {
   signWith: setting(
@@ -102,7 +102,9 @@ export const withPolicies = (
     const change = (before: ChannelSettings) => ({ ...before, policies: next(before.policies) });
     const sent = await changeChannel(input.channel, change, input, connected);
     const saved = savedChangeResult(connected, sent);
-    return saved ?? { ...resultOf(sent.settings.policies), notes: changeNotes(sent) };
+    if (saved !== null) return saved;
+    const notes = [...reviewDryRun(connected.clusterDir, sent), ...changeNotes(sent)];
+    return { ...resultOf(sent.settings.policies), notes };
   });
 
 export function describeFaultTolerance({ members }: ChannelSettings): string {

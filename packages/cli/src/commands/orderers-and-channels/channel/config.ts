@@ -40,7 +40,9 @@ import type { ConnectedSession } from '../../../framework/connection.ts';
 import { type ConnectionInput, withAdministration } from '../../../framework/connection.ts';
 import { showChannelState } from '../../../show-state.ts';
 import { tick } from '../../../terminal/present.ts';
+import { warningLine } from '../../../terminal/terminal.ts';
 import { changeNotes, describeSavedChange, savedChangeResult } from './change.ts';
+import { KeyOwners } from './key-owners.ts';
 import { indentLines, type Review, reviewChange } from './review.ts';
 
 export interface ChannelInput extends ConnectionInput, ChangeInput {
@@ -72,9 +74,14 @@ function formatSettings(
 ): string {
   // Show the administrator's own key, which is needed to write a policy.
   const [ownKey] = loadSigners(session.input, session.clusterDir).map(keyOf);
-  return formatChangeFile(
+  const text = formatChangeFile(
     { channelId, settledBy, approvals: [], settings: settingsOf(config) },
     ownKey,
+  );
+  const owners = KeyOwners.readable(session.clusterDir);
+  if (owners.organizations.length === 0) return text;
+  return text.replace(/(?<=^ *(?:- |key: ))U[A-Z2-7]{55}$/gm, (key) =>
+    owners.describe(key).replace(' ', ' # '),
   );
 }
 
@@ -89,7 +96,7 @@ export function showConfig(input: ChannelInput, session: CommandSession): Promis
   );
 }
 
-function changeResult({ dryRun }: ChannelInput, sent: SentChange): Result {
+function changeResult({ dryRun }: ChannelInput, sent: SentChange, owners: KeyOwners): Result {
   const { before, settings: after, receipt, isUnchanged, isUnsigned, warnings } = sent;
   const differences = isUnchanged ? [] : differencesOf(before.config, after);
   const conclusion = isUnsigned ? 'is valid' : 'would be accepted';
@@ -97,8 +104,19 @@ function changeResult({ dryRun }: ChannelInput, sent: SentChange): Result {
   const done = receipt === null ? conclusion : `${took} effect in block ${receipt.block}`;
   const text = isUnchanged
     ? `${tick} ${after.channel} already has these settings, so nothing was changed.`
-    : [...indentLines(differences), `${tick} The change to ${after.channel} ${done}.`];
+    : [
+        ...indentLines(owners.annotate(differences)),
+        `${tick} The change to ${after.channel} ${done}.`,
+      ];
   return { json: { ...receipt, dryRun, differences, warnings }, text, notes: changeNotes(sent) };
+}
+
+/** Adds the warnings about writers to a dry run for which no review was shown. */
+function unreviewedResult(input: ChannelInput, sent: SentChange, owners: KeyOwners): Result {
+  const result = changeResult(input, sent, owners);
+  if (!sent.isPreview) return result;
+  const warnings = owners.writerWarnings(sent.before.config, sent.settings).map(warningLine);
+  return { ...result, notes: [...warnings, ...(result.notes ?? [])] };
 }
 
 async function apply(change: ChangeFile, session: ChannelSession): Promise<Result> {
@@ -114,8 +132,9 @@ async function apply(change: ChangeFile, session: ChannelSession): Promise<Resul
     if (added.length > 0 && !input.dryRun)
       await confirm(session, { loss, word: settings.channel, yes: input.yes });
   }
+  const owners = new KeyOwners(clusterDir);
   const sent = await applyFileChange(plan, input, session);
-  const result = changeResult(input, sent);
+  const result = (plan.needsReview ? changeResult : unreviewedResult)(input, sent, owners);
   if (sent.receipt === null) return result;
   const notes = [...added.map(({ key }) => `Signed as ${key}.`), ...changeNotes(sent)];
   const deletion = `To delete your copies of the blocks, run "cairn channel remove -c ${settings.channel}".`;
@@ -286,5 +305,5 @@ async function changeSettings(
     changeChannel(channel, change, input, open),
   );
   const saved = savedChangeResult(session, sent);
-  return saved ?? changeResult(input, sent);
+  return saved ?? unreviewedResult(input, sent, new KeyOwners(session.clusterDir));
 }

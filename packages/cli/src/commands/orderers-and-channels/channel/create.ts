@@ -6,10 +6,7 @@ import {
   type CreationRequest,
   createPlannedChannels,
   describeCreation,
-  describeKey,
   governanceWarnings,
-  knownOrganizations,
-  type Organization,
   planChannels,
   proposeChannel,
   rejectNameConflict,
@@ -25,6 +22,7 @@ import { type ConnectionInput, withAdministration } from '../../../framework/con
 import { factTable, tick } from '../../../terminal/present.ts';
 import { progressBar } from '../../../terminal/progress.ts';
 import { warningLine } from '../../../terminal/terminal.ts';
+import { KeyOwners } from './key-owners.ts';
 
 export interface CreateInput extends ConnectionInput, CreationRequest {
   readonly out?: string | undefined;
@@ -37,7 +35,17 @@ function unreachedWarnings(channel: string, unasked: readonly string[]): string[
   return unasked.length === 0 ? [] : [warningLine(warning)];
 }
 
-function resultOf(report: CreationReport): Result {
+const accessWarnings = (owners: KeyOwners, config: ChannelConfig): string[] => [
+  ...owners.writerWarnings(null, config),
+  ...owners.readerWarnings(config),
+];
+
+const proposalWarnings = (owners: KeyOwners, config: ChannelConfig): string[] => [
+  ...governanceWarnings(owners.organizations, config),
+  ...accessWarnings(owners, config),
+];
+
+function resultOf(report: CreationReport, owners: KeyOwners): Result {
   const { genesis, outcome, silent, unasked } = report;
   const { channel, members, policies } = genesis.config;
   const channelId = toHex(genesis.block.hash);
@@ -56,6 +64,8 @@ function resultOf(report: CreationReport): Result {
     const warning = `${channel} has no administrators, because neither its definition nor the cluster directory has their keys. The administrator's NATS login alone can therefore change, remove or recover it. To require signatures, run "cairn admin add KEY -c ${channel}" from the directory that has the administrators' keys.`;
     notes.push(warningLine(warning));
   }
+  const warnings = outcome === 'existed' ? [] : accessWarnings(owners, genesis.config);
+  notes.push(...warnings.map(warningLine));
   return {
     json: {
       channel,
@@ -64,6 +74,7 @@ function resultOf(report: CreationReport): Result {
       members: members.map(({ name }) => name),
       silent,
       unasked,
+      ...(warnings.length > 0 && { warnings }),
     },
     text: `${tick} ${describeCreation(report)} (${channelId})`,
     notes: [...notes, ...(outcome === 'founded' ? unreachedWarnings(channel, unasked) : [])],
@@ -79,14 +90,14 @@ function firstElectionOf(report: CreationReport | SkippedChannel) {
 
 /** Shows everything that an organization agrees to by joining, and the owner of each key. */
 export function describeProposal(
-  organizations: readonly Organization[],
+  owners: KeyOwners,
   channelId: string,
   config: ChannelConfig,
 ): string {
   const { channel, members, batch, raft, policies } = config;
   const { admins, writers } = policies;
   const keyRows = (label: string, keys: readonly string[] = []) =>
-    keys.map((key) => [label, describeKey(organizations, key)]);
+    keys.map((key) => [label, owners.describe(key)]);
   const numbers = (section: object) =>
     Object.entries(section)
       .map((pair) => pair.join('='))
@@ -97,11 +108,11 @@ export function describeProposal(
     ...members.flatMap(({ name, role, key }) => keyRows(`${role} ${name}`, [key])),
     ...keyRows('administrator', admins?.keys),
     ...(admins ? [['signatures', `${admins.required} of ${admins.keys.length} for a change`]] : []),
-    ...(writers?.keys ?? []).map((key) => ['writer', key]),
+    ...keyRows('writer', writers?.keys),
     ['batch', numbers(batch)],
     ['raft', numbers(raft)],
   ];
-  const warnings = governanceWarnings(organizations, config).map(warningLine);
+  const warnings = proposalWarnings(owners, config).map(warningLine);
   return [factTable(rows), ...warnings].join('\n');
 }
 
@@ -114,14 +125,14 @@ async function propose(
   if (wishes.length > 1) throw usageError('--out requires the definition of a single channel.');
   const unasked = await rejectNameConflict(wishes[0]!, connection);
   const { block, config } = await proposeChannel(wishes[0]!, connection);
-  const [organizations, channelId] = [knownOrganizations(connection.clusterDir), toHex(block.hash)];
+  const [owners, channelId] = [new KeyOwners(connection.clusterDir), toHex(block.hash)];
   writeFile(out, block.bytes);
-  const warnings = governanceWarnings(organizations, config);
+  const warnings = proposalWarnings(owners, config);
   const json = { channel: config.channel, channelId, file: out, config, warnings, unasked };
   const done = `${tick} Wrote ${out}. To create the channel, every member's owner, including you, runs "cairn channel join -f ${out}".`;
   return {
     json,
-    text: [describeProposal(organizations, channelId, config), done],
+    text: [describeProposal(owners, channelId, config), done],
     notes: unreachedWarnings(config.channel, unasked),
   };
 }
@@ -134,6 +145,7 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
     }
     const wishes = await planChannels(input, connection, connection.observer);
     if (input.out !== undefined) return await propose(wishes, input.out, connection);
+    const owners = new KeyOwners(connection.clusterDir);
     const bar = wishes.length > 1 ? progressBar(terminal, 'channels', wishes.length) : null;
     const creating = createPlannedChannels(wishes, input, connection, (count) =>
       bar?.update(count),
@@ -147,7 +159,7 @@ export const createChannels = (input: CreateInput, session: Session): Promise<Re
         printResult(terminal, { json: { channel: wish.channel, ...report }, text }, input.json);
         continue;
       }
-      printResult(terminal, resultOf(report), input.json);
+      printResult(terminal, resultOf(report, owners), input.json);
       await reviewCreation(report, wish, connection);
     }
     if (failure !== undefined) throw failure;

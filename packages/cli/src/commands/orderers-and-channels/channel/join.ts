@@ -1,5 +1,5 @@
 /** `cairn channel join` and `withdraw`: give and withdraw consent for this directory's orderers. */
-import { applyWithdrawal, joinChannel, knownOrganizations, planWithdrawal } from '@cairn/cluster';
+import { applyWithdrawal, joinChannel, planWithdrawal } from '@cairn/cluster';
 import { decodeGenesis, orThrow } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { cairnError } from '@cairn/transport';
@@ -11,6 +11,7 @@ import { readGenesis } from '../../../given-file.ts';
 import { tick } from '../../../terminal/present.ts';
 import { warningLine } from '../../../terminal/terminal.ts';
 import { describeProposal } from './create.ts';
+import { KeyOwners } from './key-owners.ts';
 
 export async function join(
   input: ConnectionInput & { readonly file: string; readonly yes: boolean },
@@ -18,10 +19,10 @@ export async function join(
 ): Promise<Result> {
   const { bytes, channel, channelId } = readGenesis(input.file);
   const genesis = orThrow(decodeGenesis(nodeCrypto, bytes));
-  const organizations = knownOrganizations(session.clusterDir);
+  const owners = new KeyOwners(session.clusterDir);
   const report = await withAdministration(input, session, (connection) =>
     joinChannel(genesis, connection, ({ config, caveat }, orderers) => {
-      session.terminal.note(describeProposal(organizations, channelId, config));
+      session.terminal.note(describeProposal(owners, channelId, config));
       if (caveat !== undefined) session.terminal.note(warningLine(caveat));
       const loss = `${orderers.join(', ')} will store and serve ${channel} with these settings.`;
       return confirm(session, { loss, word: 'yes', yes: input.yes });

@@ -6,10 +6,12 @@ import {
   differencesOf,
   governanceWarnings,
   knownOrganizations,
+  type SentChange,
 } from '@cairn/cluster';
 import { type Approval, approversOf, type ChannelSettings } from '@cairn/ledger';
 import { formatCount } from '@cairn/toolkit';
 import { warningLine } from '../../../terminal/terminal.ts';
+import { KeyOwners } from './key-owners.ts';
 
 export interface Review {
   /** The effect of the file, one line for each setting. */
@@ -54,14 +56,24 @@ export function reviewChange(
   after: ChannelSettings,
   approvals: readonly Approval[],
 ): Review {
-  const organizations = knownOrganizations(clusterDir);
-  const effects = differencesOf(before, after).map((line) =>
-    line.replace(/\bU[A-Z2-7]{55}\b/g, (key) => describeKey(organizations, key)),
-  );
+  const owners = new KeyOwners(clusterDir);
+  const effects = owners.annotate(differencesOf(before, after));
   const warnings = after.removed
     ? [`This change permanently removes ${after.channel}, and lets its members delete the blocks.`]
-    : governanceWarnings(organizations, after);
+    : [...governanceWarnings(owners.organizations, after), ...owners.writerWarnings(before, after)];
   return { effects, ...reviewSignatures(clusterDir, [before, after], approvals, warnings) };
+}
+
+/** Returns notes for a dry run whose output shows the resulting settings instead of the change. */
+export function reviewDryRun(clusterDir: ClusterDirectory, sent: SentChange): string[] {
+  const { before, settings, isPreview, isUnchanged } = sent;
+  if (!isPreview || isUnchanged) return [];
+  const owners = new KeyOwners(clusterDir);
+  const effects = owners.annotate(differencesOf(before.config, settings));
+  return [
+    ...(effects.length === 0 ? [] : ['The change would be:', ...indentLines(effects)]),
+    ...owners.writerWarnings(before.config, settings).map(warningLine),
+  ];
 }
 
 export const indentLines = (lines: readonly string[]): string[] => lines.map((line) => `  ${line}`);

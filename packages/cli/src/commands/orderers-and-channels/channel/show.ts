@@ -5,7 +5,7 @@ import { type ChannelConfig, formatPolicy, type Node, nodeOf } from '@cairn/ledg
 import { nodeCrypto } from '@cairn/platform';
 import { formatCount } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport/errors';
-import type { Result, Session } from '../../../framework/command.ts';
+import type { CommandSession, Result, Session } from '../../../framework/command.ts';
 import { withConnection } from '../../../framework/connection.ts';
 import { withTypedCommands } from '../../../framework/typed-commands.ts';
 import { showChannelState } from '../../../show-state.ts';
@@ -14,6 +14,7 @@ import { paint } from '../../../terminal/terminal.ts';
 import { certificateOf } from '../../../verify/channel.ts';
 import { statusOf } from '../../monitoring/status.ts';
 import { type ChannelInput, channelIn } from './config.ts';
+import { KeyOwners } from './key-owners.ts';
 import { findCurrentState, keyComparisonAdvice } from './state.ts';
 
 const namesOf = (members: readonly { readonly name: string }[]): string[] =>
@@ -39,7 +40,7 @@ const rowsOf = (channels: readonly ChannelStatus[]): string[][] => [
   ]),
 ];
 
-export async function showChannel(input: ChannelInput, session: Session): Promise<Result> {
+export async function showChannel(input: ChannelInput, session: CommandSession): Promise<Result> {
   const name = channelIn(input);
   return await withConnection(input, session, async (connection) => {
     const channel = connection.client.channel(name);
@@ -50,11 +51,14 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
         problem === null
           ? `${blocks}, by a majority of the voters`
           : paint('yellow', `${blocks}. ${problem}`);
+      const owners = KeyOwners.readable(session.clusterDir);
+      const isShared = owners.organizations.length > 0;
+      const showKey = (key: string) => paint('dim', isShared ? owners.describe(key) : key);
       const members = config.members.map((member) => [
         `  ${member.name}`,
         member.role,
         describeNode(nodeOf(config, member.name)),
-        paint('dim', member.key),
+        showKey(member.key),
       ]);
       // A node that was removed or has lost its disk votes until its replacement is ready.
       const leaving = config.nodes
@@ -64,13 +68,14 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
           `  ${name}`,
           'leaving',
           `still votes as node ${id}`,
-          paint('dim', key),
+          showKey(key),
         ]);
       const facts = factTable([
         ['channel id', channelId],
         ['configuration', `block ${block}`],
         ['certified', certificate],
         ...factsOf(config),
+        ...(isShared ? policyRows(config, owners) : []),
       ]);
       const view = `${paint('bold', name)}\n${facts}\n\n${columns([...members, ...leaving])}`;
       return {
@@ -79,6 +84,18 @@ export async function showChannel(input: ChannelInput, session: Session): Promis
       };
     });
   });
+}
+
+const SHOWN_WRITERS_MAX = 10;
+
+function policyRows({ policies }: ChannelConfig, owners: KeyOwners): string[][] {
+  const writers = policies.writers?.keys ?? [];
+  const more = writers.length - SHOWN_WRITERS_MAX;
+  return [
+    ...(policies.admins?.keys ?? []).map((key) => ['administrator', owners.describe(key)]),
+    ...writers.slice(0, SHOWN_WRITERS_MAX).map((key) => ['writer', owners.describe(key)]),
+    ...(more > 0 ? [['', `and ${more} more`]] : []),
+  ];
 }
 
 function factsOf({ channel, createdMs, batch, raft, policies, ...config }: ChannelConfig) {
