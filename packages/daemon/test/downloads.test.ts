@@ -15,7 +15,7 @@ import {
 } from '../src/download-protocol.ts';
 import { DownloadServer } from '../src/downloads.ts';
 
-const DATA = 'the blocks of a private channel';
+const DATA = 'the blocks of a confidential ledger';
 const read = { step: 'read', part: 'data', offset: 0, length: 1024 } as const;
 
 beforeEach(() => void vi.useFakeTimers());
