@@ -87,7 +87,7 @@ describe.skipIf(!hasOpenSsl)('in the guide', () => {
     for (const line of script.trim().split('\n')) {
       const words = wordsOf(line)
         .slice(1)
-        .map((word) => (/\.(yaml|genesis)$/.test(word) ? join(cwd, word) : word));
+        .map((word) => (/\.(yaml|genesis|tlog-proof)$/.test(word) ? join(cwd, word) : word));
       const reply = /channel (join|config apply)|organization (add|replace-key)/.test(line)
         ? ['--yes']
         : [];
@@ -282,6 +282,19 @@ describe.skipIf(!hasOpenSsl)('in the guide', () => {
     expect(await play(rest.slice(-1))).toContain('already took effect');
   });
 
+  step('a writer is added by name, and the others see that name', async () => {
+    await play(scriptsIn('Add or replace a writer'));
+    await as('acme').done('submit', '-c', 'trade', '--id', 'bill', '--author', 'acme-billing', 'x');
+    const shown = await as('initech').done('fetch', 'bill', '-c', 'trade');
+    expect(shown).toContain('acme-billing (acme)');
+  });
+
+  step('a proof names the organization that wrote a transaction', async () => {
+    expect(await play(scriptsIn('Prove who wrote a transaction'))).toMatch(
+      /initech-shop \(initech\).*endorsed by initech-1, a member in the genesis block/s,
+    );
+  });
+
   step("an orderer's key is replaced", async () => {
     await play(scriptsIn("Replace an orderer's key"));
     await untilVoters('acme-2', 'globex-1', 'initech-1');
@@ -344,7 +357,7 @@ describe.skipIf(!hasOpenSsl)('in the guide', () => {
   step('a removed organization can neither read nor write, and keeps its blocks', async () => {
     const early = await as('acme').here('organization', 'remove', 'initech');
     expect(early.stderr).toMatch(
-      /trade still lists initech-1.* the administrator of initech.*--yes/,
+      /trade still lists initech-1.* the administrator of initech.*from initech-shop.*--yes/,
     );
     const nkey = join(dirOf('globex'), 'keys', 'globex-client.nk');
     const blind = await as('acme').here('organization', 'remove', 'initech', '--nkey', nkey);
@@ -362,6 +375,16 @@ describe.skipIf(!hasOpenSsl)('in the guide', () => {
       'afterward',
       'secret',
     );
+    const late = await as('acme').here(
+      'submit',
+      '-c',
+      'trade',
+      '--author',
+      seedOf('initech'),
+      '--json',
+      'x',
+    );
+    expect(late.stdout).toContain('NOT_A_WRITER');
     const limits = ['-c', 'trade', '--timeout-ms', '2000'];
     const [read, write] = await Promise.all([
       as('initech').here('fetch', '--id', 'afterward', ...limits),

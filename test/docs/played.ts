@@ -168,7 +168,7 @@ export const elsewhere: readonly Elsewhere[] = [
   {
     where: 'test/docs/organizations.long.test.ts',
     commands: [
-      /^cairn organization |\$ORG\b|ORG=|\btrade\b|initech/,
+      /^cairn organization |\$ORG\b|ORG=|\btrade\b|initech|acme-billing/,
       /^(policies:|writers:|EOF)$|tls\/nats\.pem/,
     ],
   },
