@@ -1,5 +1,6 @@
 /** Checks every option of every command in every mode, from the commands' own declarations. */
 import { readFileSync } from 'node:fs';
+import { encodeKey } from '@cairn/ledger';
 import { describe, expect, test } from 'vitest';
 import { isIgnoredSinceRelease, OVERRIDABLE_SETTINGS } from '../../src/compat/released-flags.ts';
 import type { Option, RawValues } from '../../src/framework/command.ts';
@@ -21,6 +22,7 @@ const SAMPLES = [
   'oldest',
   `0:${'0'.repeat(64)}`,
   '0'.repeat(64),
+  `acme-till=${encodeKey(new Uint8Array(32))}`,
 ];
 
 const samples = new Map<Option, unknown>();

@@ -176,6 +176,7 @@ const fabric = testedIn('packages/integrations/fabric/test/command.long');
 const organizations = testedIn('packages/cli/test/commands/orderers-and-channels/organization');
 const organizationsGuide = testedIn('test/docs/organizations.long');
 const consent = testedIn('packages/cli/test/outages/organizations.long');
+const authors = testedIn('packages/cli/test/outages/authors.long');
 const machines = testedIn('test/deploy/machines.long');
 const lostMachines = testedIn('test/deploy/lost-machines.long');
 const withoutSsh = testedIn('packages/cli/test/commands/orderers-and-channels/deploy.long');
@@ -326,6 +327,9 @@ const evidence: Readonly<Record<string, Evidence>> = {
   'verify --evidence --genesis': '{missing}',
   'verify --postgres --genesis': '{missing}',
   'verify --signatures': ['2', /--signatures can be 1 at most/],
+  'verify --organization': authors,
+  'organization export --writers': authors,
+  'organization export --retire': authors,
   'verify --policy': '{missing}',
   'verify --witnesses': ['no-such-witness', /^exit 0$/m],
   '--schema': 'Not A Schema',
