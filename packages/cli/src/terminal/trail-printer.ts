@@ -60,7 +60,7 @@ export class TrailPrinter {
     this.#options = options;
     this.period = new Period(options);
     const { transactions, csv, names = false, keyPrefix, since, until } = options;
-    this.#names = names ? new WriterNames(clusterDir, terminal) : null;
+    this.#names = names ? new WriterNames(clusterDir, terminal).warnIfEmpty() : null;
     // An id can divide a block.
     this.printsTransactions =
       transactions || csv || names || (keyPrefix ?? idOf(since) ?? idOf(until)) !== undefined;

@@ -47,6 +47,15 @@ export class WriterNames {
     return writer === undefined ? encodeKey(author) : describeWriter(writer);
   }
 
+  /** Tells a user who asked for names that there are none, as for an auditor without a directory. */
+  warnIfEmpty(): this {
+    this.#byKey ??= this.#read();
+    if (this.#byKey.size > 0) return this;
+    const warning = `${this.#clusterDir.directory} names no writers, so authors have no names. Select a cluster directory with --dir, or check one author with "cairn verify --proof FILE --organization FILE".`;
+    this.#terminal.note(warningLine(warning));
+    return this;
+  }
+
   /** Drops the names if their files have changed. Opens no file, so it can run for every block. */
   refresh(): void {
     if (this.#byKey !== null && this.#currentVersion() !== this.#version) this.#byKey = null;

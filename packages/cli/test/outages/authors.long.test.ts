@@ -89,6 +89,7 @@ test('an old transaction stays attributable after every key has changed, and its
   await it.must('organization remove globex --yes');
 
   expect(await it.must('fetch order -c trade')).toContain('globex-shop (globex, removed)');
+  expect(await it.must('organization list')).toMatch(/globex \(removed\)\n *fingerprint/);
   for (const file of ['@globex.yaml', it.directory().writersFile('globex')]) {
     const { out, notes } = await verifyAsOutsider(it, file);
     expect(out).toMatch(
@@ -183,16 +184,19 @@ test('a writer that keeps its own seed is named until it is retired', async () =
   expect(again.text).toContain('globex has retired every key of globex-till');
 });
 
-test('a later file without names keeps them, and one that drops a name gets a warning', async () => {
+test('a later file without names keeps them, and one that drops a name destroys no evidence', async () => {
   const { it, key } = await startWithWriter('globex');
   await it.must('organization export --out @globex.yaml', 'globex');
   writeFileSync(it.path('plain.yaml'), textOf(it, 'globex.yaml').replace(/^#:.*\n/gm, ''));
   expect(await it.must('organization add @plain.yaml')).toContain(`${key} (writer)`);
   await removeUser(it, 'globex-shop', 'globex');
   rmSync(it.directory('globex').writersFile('globex'));
-  expect(await shareFile(it, 'globex')).toContain(
-    `named ${key} as globex-shop, but this one does not`,
-  );
+  const warning = await shareFile(it, 'globex');
+  const [, kept, repair] = /kept as evidence in (\S+)\. .* export again with( --writers \S+)/.exec(
+    warning,
+  )!;
+  expect((await verifyAsOutsider(it, kept!)).out).toContain('globex-shop (globex)');
+  expect(await shareFile(it, 'globex', repair)).toContain(`${key} (writer)`);
 });
 
 test("a definition that names a user stays valid after the user's key has changed", async () => {

@@ -91,6 +91,12 @@ test('unreadable users and damaged files cost only their own names', async () =>
   await it.must('channel info -c trade');
 });
 
+test('--names warns if the directory names nobody', async () => {
+  const it = await Deployment.start('organizations');
+  const { notes } = await it.run('follow -c trade --from 0 --count 1 --names');
+  expect(notes).toContain('names no writers');
+});
+
 test('a running follow learns of a new file, and never names a forged author', async () => {
   const { it, key } = await start();
   const { terminal, out } = recordingTerminal();

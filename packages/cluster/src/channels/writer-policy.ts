@@ -87,7 +87,7 @@ export function resolveRemovedWriters(
       const keys = listed.filter(isOwned);
       if (keys.length > 0) return keys;
       throw notFound(
-        `${name} is not a writer of ${channel}, as far as the known keys show. Run "cairn writer list -c ${channel}" to list the writers.`,
+        `No writer of ${channel} is known to belong to ${name}. Run "cairn writer list -c ${channel}" to find writers without a name, and remove those by their keys.`,
       );
     };
   });

@@ -65,6 +65,9 @@ export function clusterDirectoryAt(path: string) {
      */
     writersDirectory: inside('organizations', 'writers'),
     writersFile: (name: string) => inside('organizations', 'writers', `${name}.yaml`),
+    /** An earlier file that names writers which its successor omits. Only people read it. */
+    supersededWritersFile: (name: string, exportedAt: string) =>
+      inside('organizations', 'superseded', `${name}.${exportedAt.replaceAll(':', '')}.yaml`),
     /** Lists the names and public keys of the applications' NATS users. */
     users: inside('users.json'),
     /** Lists the users of the REST API and the hashes of their tokens. */

@@ -79,13 +79,33 @@ function requireUnclaimedKeys(
   }
 }
 
-/** Keeps the earlier names if a file has none, unless another key has signed them. */
+/**
+ * Returns the writers that the stored file names and `file` does not, or null. Cairn never drops or
+ * renames a key, so the owner has lost its records, denies the key, or is a namesake.
+ */
+function findDroppedWriters(clusterDir: ClusterDirectory, file: OrganizationFile) {
+  const before = readWritersFile(clusterDir, file.name);
+  if (before === null || keepsStoredWriters(before, file)) return null;
+  const kept = new Set(file.writerList?.writers.map(({ name, key }) => `${name} ${key}`));
+  const writers = (before.writerList?.writers ?? [])
+    .filter(({ name, key }) => !kept.has(`${name} ${key}`))
+    .map(({ name, key }) => ({ name, key }));
+  if (writers.length === 0) return null;
+  return { writers, keptIn: clusterDir.supersededWritersFile(before.name, before.exportedAt) };
+}
+
+/** A file from release 0.14 has no list. The stored one still holds, unless another key signed it. */
+const keepsStoredWriters = (stored: OrganizationFile | null, file: OrganizationFile): boolean =>
+  file.writerList === undefined && stored?.administrator === file.administrator;
+
 function storeWriters(clusterDir: ClusterDirectory, file: OrganizationFile): void {
   const path = clusterDir.writersFile(file.name);
-  if (file.writerList !== undefined) writeFile(path, organizationText(file));
-  else if (readWritersFile(clusterDir, file.name)?.administrator !== file.administrator) {
-    removeFile(path);
-  }
+  if (keepsStoredWriters(readWritersFile(clusterDir, file.name), file)) return;
+  // The earlier file may be the only evidence of who wrote some transactions.
+  const dropped = findDroppedWriters(clusterDir, file);
+  if (dropped !== null) writeFile(dropped.keptIn, readFileOrFail(path));
+  if (file.writerList === undefined) removeFile(path);
+  else writeFile(path, organizationText(file));
 }
 
 function requireUnclaimedRoutes(file: OrganizationFile, others: readonly OrganizationFile[]): void {
@@ -279,11 +299,9 @@ export function addOrganizations(
     requireFingerprints(partners, fingerprints, fingerprintOf(knownOrganizations(clusterDir)[0]!));
   return withProcessLock(clusterDir, async () => {
     const prefix = prefixInEffect(clusterDir, requireClusterFile(clusterDir));
-    const writersOf = (name: string) =>
-      readWritersFile(clusterDir, name)?.writerList?.writers ?? [];
     const updates = partners.map(({ path, file }) => {
-      const { name } = file;
-      return { path, file, before: storedFile(clusterDir, name), writersBefore: writersOf(name) };
+      const dropped = findDroppedWriters(clusterDir, file);
+      return { path, file, before: storedFile(clusterDir, file.name), dropped };
     });
     for (const { path, file, before } of updates) {
       const { name } = file;
@@ -307,12 +325,11 @@ export function addOrganizations(
     }
     const stored = updates.map(({ file }) => file);
     const change = await changeOrganizationFiles(clusterDir, { stored });
-    const added = updates.map(({ file, before, writersBefore }) => {
-      const kept = new Set(writersOf(file.name).map(({ name, key }) => `${name} ${key}`));
-      /** Cairn never drops or renames a key, so the owner has lost its records or denies the key. */
-      const dropped = writersBefore.filter(({ name, key }) => !kept.has(`${name} ${key}`));
-      return { file, isNew: before === undefined, dropped };
-    });
+    const added = updates.map(({ file, before, dropped }) => ({
+      file,
+      isNew: before === undefined,
+      dropped,
+    }));
     return { added, ...change };
   });
 }

@@ -113,7 +113,7 @@ export const initCommand = defineCommand({
       lines.push('For several machines: docs/operations/deploy.md');
     } else {
       lines.push(
-        `Next: create the certificates (docs/guides/organizations.md), and run cairn organization export --route HOST:PORT --out ${organization}.yaml${dir}`,
+        `Next: add your applications' users (docs/guides/organizations.md), and run cairn organization export --route HOST:PORT --out ${organization}.yaml${dir}`,
         `Back up ${clusterDir.signingSeed(administratorName)}, the only key that signs for ${organization}.`,
       );
     }

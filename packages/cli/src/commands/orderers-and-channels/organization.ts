@@ -11,6 +11,7 @@ import {
   type Organization,
   type OrganizationChange,
   readOrganizationFiles,
+  readWritersFiles,
   removeOrganization,
   replaceAdministratorKey,
   requireAddedOrganization,
@@ -203,9 +204,13 @@ async function add(paths: string[], input: Input, session: CommandSession): Prom
           `Compare the fingerprint with ${owner} by phone or in person. If it differs, run "cairn organization remove ${owner}".`,
         ]
       : []),
-    ...dropped.map(({ name, key }) =>
-      warningLine(`An earlier file of ${owner} named ${key} as ${name}, but this one does not.`),
-    ),
+    ...(dropped === null
+      ? []
+      : [
+          warningLine(
+            `This file of ${owner} omits writers that an earlier one named. The earlier file is kept as evidence in ${dropped.keptIn}. If ${owner} has lost its records, ask it to export again with --writers ${dropped.writers.map(({ name, key }) => `${name}=${key}`).join()}`,
+          ),
+        ]),
   ]);
   return {
     json: { ...(paths.length === 1 ? organizations[0] : { organizations }), ...change },
@@ -229,7 +234,18 @@ function listAll(session: CommandSession): Result {
   const sections = organizations.map(
     (each) => `${each.name}${each.isOwn ? ' (yours)' : ''}\n${describe(each, each.writers)}`,
   );
-  return { json: { organizations }, text: sections.join('\n\n') };
+  // An auditor may ask a partner to confirm the fingerprint of an organization that has left.
+  const removed = readWritersFiles(clusterDir)
+    .filter(({ name }) => organizations.every((each) => each.name !== name))
+    .map((file) => ({
+      name: file.name,
+      fingerprint: fingerprintOf(file),
+      file: clusterDir.writersFile(file.name),
+    }));
+  const former = removed.map(
+    ({ name, ...facts }) => `${name} (removed)\n${factTable(Object.entries(facts))}`,
+  );
+  return { json: { organizations, removed }, text: [...sections, ...former].join('\n\n') };
 }
 
 async function remove(name: string, input: Input, session: CommandSession): Promise<Result> {
@@ -242,7 +258,7 @@ async function remove(name: string, input: Input, session: CommandSession): Prom
   }));
   for (const warning of unowned) session.terminal.note(warningLine(warning));
   if (remaining.length > 0) {
-    const loss = `${remaining.join(' ')} Disconnecting a voter can cost a channel its quorum.`;
+    const loss = `${remaining.join(' ')} Disconnecting an organization does not change any channel, and can cost a channel its quorum if the organization still votes.`;
     await confirm(session, { loss, word: name, yes: input.yes });
   }
   const change = await removeOrganization(session.clusterDir, name);

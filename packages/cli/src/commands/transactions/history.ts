@@ -64,7 +64,9 @@ export const historyCommand = defineCommand({
     return await withConnection(input, session, async ({ client }) => {
       terminal.endWithReader(exitCodes.done);
       const key = client.channel(input.channel).key(input.key);
-      const names = input.names ? new WriterNames(session.clusterDir, terminal) : null;
+      const names = input.names
+        ? new WriterNames(session.clusterDir, terminal).warnIfEmpty()
+        : null;
       let printed = 0;
       for await (const entry of key.history({ ...range, ...order, signal })) {
         const shown = {
