@@ -44,7 +44,8 @@ describe.each(modes.map((mode) => [mode.name, mode] as const))('cairn %s', (name
         return false;
       }
     };
-    const candidates = { boolean: [true], number: [1, 1000], text: SAMPLES }[option.kind];
+    const text = option.variadic ? [['sample']] : SAMPLES;
+    const candidates = { boolean: [true], number: [1, 1000], text }[option.kind];
     if (!samples.has(option)) samples.set(option, candidates.find(isValid));
     return samples.get(option);
   }

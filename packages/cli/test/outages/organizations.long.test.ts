@@ -17,12 +17,6 @@ function loseDiskAndConsent(it: Deployment): void {
   it.loseDisk('acme-1');
 }
 
-test("the advice about a partner's silent orderer is addressed to that partner", async () => {
-  const it = await start();
-  it.host.kill('initech-1');
-  expect((await it.run('member add initech-1 -c trade')).text).toContain('Ask initech to start it');
-});
-
 test('consent survives a lost disk', async () => {
   const it = await start();
   it.loseDisk('acme-1');

@@ -25,12 +25,9 @@ async function queryKey(name: string, channel: string, queries: ClusterQueries):
   const reply = await queries.queryOrderer(name, channel);
   if (reply?.hasOperators) await queries.requireOperator(name, channel);
   if (reply !== null) return reply.key;
-  const owner = ownerOf(knownOrganizations(queries.clusterDir), name);
-  const remedy =
-    owner !== null && isForeignOrderer(queries.clusterDir, name)
-      ? `Ask ${owner} to start it, and to add your current file.`
-      : `Start it first, or create it with "cairn orderer add ${name}".`;
-  throw cairnError('NO_ANSWER', { message: `${name} did not respond. ${remedy}` });
+  throw cairnError('NO_ANSWER', {
+    message: `${name} did not respond. Start it first, or create it with "cairn orderer add ${name}".`,
+  });
 }
 
 /** Returns null for an orderer on another machine, which may have replaced its key there. */
