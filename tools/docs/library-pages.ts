@@ -78,6 +78,9 @@ const DETAILED = new Set([
   'JoinReply',
 ]);
 
+/** `ChannelClient` uses these classes for its caller, and no guide needs them. */
+const SUMMARIZED = new Set(['BlockVerifier', 'ChannelPin']);
+
 interface Entry {
   readonly symbol: Declared;
   readonly file: string;
@@ -92,14 +95,17 @@ const isMethod = ({ kind }: Declaration): boolean => kind === 'function';
 
 const isDetailed = ({ file, section, declaration }: Entry): boolean =>
   DETAILED.has(declaration.name) ||
-  (section !== SUPPORTING && file !== toFileName('client/administration'));
+  (section !== SUPPORTING &&
+    file !== toFileName('client/administration') &&
+    !SUMMARIZED.has(declaration.name));
 
 const linkSource = (name: string, symbol: Declared): string =>
   `[${code(name)}](${relative(join(checkout, DIRECTORY), findSourcePath(symbol))})`;
 
-/** Returns a function's first sentence, an interface's field names, or an alias's definition. */
+/** Returns a function's first sentence, a class's description, an interface's field names, or an alias's definition. */
 function summarize({ kind, description, signatures, members }: Declaration): string {
   if (kind === 'function') return description.replaceAll('\n', ' ').replace(/(?<=\.) .*/, '');
+  if (kind === 'class') return description.replaceAll('\n', ' ');
   return (members?.map(({ name }) => name) ?? signatures).map(code).join(', ');
 }
 
