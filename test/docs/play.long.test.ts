@@ -42,6 +42,7 @@ function asHere(command: string): string {
     [/\/etc\/cairn\/(orderers\/orderer1|orderer)\.yaml/, '.cairn/orderers/orderer1.yaml'],
     [/ PATH orderer1/, ' of-orderer1 orderer1'],
     [/ PATH\b|\/backup\/orderer5/, ' copy'],
+    ['DATA_DIRECTORY', '.cairn/data/orderer5'],
     [' /archive', ' archive'],
     ['/mnt/backups', 'backups'],
     ['0.0.0.0:8000', '127.0.0.1:0'],

@@ -94,6 +94,7 @@ cairn orderer backup orderer5
 cairn verify --data PATH
 + cairn orderer stop orderer5
 cairn orderer accept-log-loss .cairn/data/orderer5
+cairn orderer accept-log-loss DATA_DIRECTORY
 cairn orderer downgrade .cairn/data/orderer5 --to 0.9
 cairn orderer downgrade .cairn/data/orderer5
 cairn orderer restore PATH orderer5 --force
