@@ -46,6 +46,8 @@ test.skipIf(!hasProgram('zsh')).each(['', 'zsh'])(
       words=(cairn status --dir "$1" -c my); CURRENT=6; $_comps[cairn]`;
     const evaluated = `${compinit}; eval "$(cairn completion ${argument})"`;
     expect(runIn('zsh', `${evaluated}\n${pressTab}`, '~/ledger')).toBe('mychannel');
+    const joined = pressTab.replace('-c my); CURRENT=6', '--channel=my); CURRENT=5');
+    expect(runIn('zsh', `${evaluated}\n${joined}`, '~/ledger')).toBe('--channel=mychannel');
     const { stdout } = await cairnHere(`completion ${argument}`.trim().split(' '));
     writeFileSync(join(home, '_cairn'), stdout);
     const installed = `fpath=($HOME $fpath); ${compinit}`;

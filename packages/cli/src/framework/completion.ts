@@ -50,12 +50,14 @@ function candidatesAfter(
   commands: readonly Command[],
   names: NameSource,
   words: readonly string[],
-  isFlag: boolean,
+  expected: 'flag' | 'value' | 'any',
 ): readonly string[] {
+  const isFlag = expected === 'flag';
   if (words[0] === 'completion') return words.length === 1 ? [...SCRIPTS.keys()] : [];
   const isHelp = words[0] === 'help';
   const found = findCommand(commands, isHelp ? words.slice(1) : words);
   if (found === null) {
+    if (expected === 'value') return [];
     const shown = commands.filter(({ hidden, name }) => !hidden && !name.includes(' '));
     return [...shown.map(({ name }) => name), isHelp ? 'connection' : 'help'];
   }
@@ -67,6 +69,7 @@ function candidatesAfter(
     typeof option.words === 'string' ? names(option.words, values.dir?.toString()) : option.words;
   const last = tokens.at(-1);
   if (last?.option !== undefined && last.value === undefined) return choicesOf(last.option);
+  if (expected === 'value') return [];
   const subcommands = subcommandsOf(commands, command, actionOf(command, values));
   if (isHelp || (!isFlag && subcommands.length > 0)) return subcommands.map(({ word }) => word);
   const options = applicableOptions(command, values);
@@ -84,9 +87,13 @@ export function completionsFor(
   const typed = words.at(-1) === '=' ? [...words, ''] : words;
   const current = typed.at(-1) ?? '';
   const before = joinSplitWords(typed.slice(1, -1));
-  return candidatesAfter(commands, names, before, current.startsWith('-')).filter((word) =>
-    word.startsWith(current),
-  );
+  // Unlike bash, zsh passes `--channel=my` as one word, and replaces all of it.
+  const flag = /^--[^=]+(?==)/.exec(current)?.[0];
+  const candidates =
+    flag === undefined
+      ? candidatesAfter(commands, names, before, current.startsWith('-') ? 'flag' : 'any')
+      : candidatesAfter(commands, names, [...before, flag], 'value').map((it) => `${flag}=${it}`);
+  return candidates.filter((word) => word.startsWith(current));
 }
 
 /** Matches a single-quoted or double-quoted string, an escaped character, or a variable. */
@@ -126,7 +133,9 @@ complete -o default -F _cairn cairn`;
 /** In `fpath`, the file is itself the body of `_cairn`, so it must also handle the first Tab. */
 const ZSH_SCRIPT = `_cairn() {
   local offered="$(cairn --get-yargs-completions "\${(@)words[1,CURRENT]}")"
-  if [ -n "$offered" ]; then compadd -- \${(f)offered}; else _default; fi
+  if [ -n "$offered" ]; then compadd -- \${(f)offered}; return; fi
+  if [[ $PREFIX = --*=* ]]; then compset -P 1 '*='; fi
+  _default
 }
 if [ "\${funcstack[1]}" = _cairn ]; then _cairn "$@"; else compdef _cairn cairn; fi`;
 

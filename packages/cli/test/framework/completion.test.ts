@@ -36,6 +36,18 @@ test.each([
 });
 
 test.each([
+  ['status --channel=lo', ['--channel=local-channels']],
+  ['status --dir=there --channel=', ['--channel=local-channels']],
+  ['follow --kind=c', ['--kind=config']],
+  ['status --channel=other', []],
+  ['status --dir=', []],
+  ['status --json=', []],
+  ['--dir=', []],
+])('completes a value that zsh has not split from its flag: %s', (text, offered) => {
+  expect(complete(text)).toEqual(offered);
+});
+
+test.each([
   ['~', '/home/$A b'],
   ['~/ledger', '/home/$A b/ledger'],
   ['$HOME/ledger', '/home/$A b/ledger'],
