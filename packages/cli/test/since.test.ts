@@ -1,7 +1,24 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { commands } from '../src/commands/index.ts';
 import { timeSchema } from '../src/since.ts';
 
 const parseMs = (text: string) => timeSchema.parse(text).getTime();
+
+describe.each(['since', 'until'])('a value of --%s that is not a time', (flag) => {
+  const check = (name: string, value: string) => () =>
+    commands.find((each) => each.name === name)!.check({ [flag]: value }, [flag]);
+
+  test('is suggested as an id by follow', () => {
+    expect(check('follow', 'close-q2')).toThrow(/must be a duration.*write id:close-q2,/);
+  });
+
+  test.each([
+    ['history', 'close-q2'],
+    ['follow', ''],
+  ])('is not suggested as an id by %s, which would reject id:%s', (name, value) => {
+    expect(check(name, value)).toThrow(/^(?!.*id:).*must be a duration/);
+  });
+});
 
 describe('a time', () => {
   test.each([

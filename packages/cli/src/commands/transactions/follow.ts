@@ -5,7 +5,7 @@ import { checkTxId, LedgerError } from '@cairn/ledger';
 import { exitCodes } from '@cairn/platform';
 import { usageError, WaitState } from '@cairn/toolkit';
 import { z } from 'zod';
-import { defineCommand } from '../../framework/command.ts';
+import { defineCommand, quoteForShell } from '../../framework/command.ts';
 import { withConnection } from '../../framework/connection.ts';
 import {
   blockName,
@@ -44,9 +44,16 @@ const idSchema = z
   );
 
 const boundSchema = z.string().transform((text, context): Bound => {
-  const parsed = (text.startsWith(ID_PREFIX) ? idSchema : timeSchema).safeParse(text);
+  const isId = text.startsWith(ID_PREFIX);
+  const parsed = (isId ? idSchema : timeSchema).safeParse(text);
   if (parsed.success) return parsed.data;
-  for (const { message } of parsed.error.issues) context.addIssue({ code: 'custom', message });
+  const asId = `${ID_PREFIX}${text}`;
+  const hint =
+    !isId && idSchema.safeParse(asId).success
+      ? `. For a transaction id, write ${quoteForShell(asId)}, which requires --archive`
+      : '';
+  for (const { message } of parsed.error.issues)
+    context.addIssue({ code: 'custom', message: `${message}${hint}` });
   return z.NEVER;
 });
 
