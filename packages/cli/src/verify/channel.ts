@@ -30,6 +30,8 @@ interface Certificate {
   /** Null if the orderers did not answer, so that the height is unknown. */
   readonly height: number | null;
   readonly problem: string | null;
+  /** True if `problem` already tells the reader to pass a trusted state. */
+  readonly asksForState?: boolean;
 }
 
 const isSilence = ({ retryable, code }: CairnError): boolean =>
@@ -45,7 +47,7 @@ export function membersResult(
   channel: string,
   audit: MembersAudit,
   replies: readonly InfoAnswer[],
-  { height: certifiedHeight, problem }: Certificate,
+  { height: certifiedHeight, problem, asksForState }: Certificate,
 ): Result {
   const { members, verified, findings } = audit;
   const named = newestReply(replies)?.info.members.map(({ name }) => name) ?? [];
@@ -94,6 +96,12 @@ export function membersResult(
     text.push(`- It is unknown how many of them are certified, so verify again. ${problem}`);
   } else if (problem !== null) {
     text.push(`- ${certified} of them certified by a majority of the voters. ${problem}`);
+  }
+  // A state from before a recovery fails in several ways, depending on which blocks were lost.
+  if (problem !== null && audit.recoveries?.length && !asksForState) {
+    text.push(
+      `- Blocks after a recovery need a trusted state from after it. If you have none, ask an administrator for the output of "cairn channel info -c ${channel} --state", and pass it with --state.`,
+    );
   }
   return { json, text };
 }
@@ -189,7 +197,7 @@ export async function certificateOf(light: LightClient): Promise<Certificate> {
   } catch (error) {
     if (!(error instanceof CairnError) || error.code === 'FORKED') throw error;
     const height = light.checkpoint?.size ?? (isSilence(error) ? null : 0);
-    return { height, problem: error.message };
+    return { height, problem: error.message, asksForState: error.code === 'PIN_NEEDED' };
   }
 }
 

@@ -214,10 +214,10 @@ describe('a member that stops responding during the audit', () => {
 });
 
 describe('a checkpoint that cannot be read', () => {
-  async function resultAfter(code: ErrorCode) {
+  async function resultAfter(code: ErrorCode, recoveries: readonly object[] = []) {
     const light = { checkpoint: null, update: () => Promise.reject(cairnError(code)) };
     const certificate = await certificateOf(light as unknown as LightClient);
-    const audit = { members: [], verified: 2, findings: [], recoveries: [] };
+    const audit = { members: [], verified: 2, findings: [], recoveries };
     return membersResult('mychannel', audit as never, [], certificate);
   }
 
@@ -225,6 +225,12 @@ describe('a checkpoint that cannot be read', () => {
     const { json, text } = await resultAfter(code);
     expect(json).toMatchObject({ certified: null });
     expect(text).toContainEqual(expect.stringContaining('unknown how many of them are certified'));
+  });
+
+  test('leads to advice on --state only after a recovery', async () => {
+    const advice = expect.stringContaining('pass it with --state');
+    expect((await resultAfter('STALE', [{ message: 'Recovered.' }])).text).toContainEqual(advice);
+    expect((await resultAfter('STALE')).text).not.toContainEqual(advice);
   });
 
   test('certifies no block if an orderer replies that there is none', async () => {
