@@ -46,7 +46,7 @@ application's login exported, or export an administrator's credentials for [oper
 | 3 | Not found |
 | 4 | The service is unavailable |
 | 5 | Verification failed |
-| 130 | Interrupted |
+| 130 | Interrupted. A write may still take effect, so follow the message. With \`--json\`, the error then has an \`outcome\`, and any known \`ids\` |
 `;
 
 function nameOf(option: Option): string {

@@ -16,6 +16,7 @@ import { type NameKind, printResult, type Session } from './framework/command.ts
 import { parseCommandLine } from './framework/command-line.ts';
 import { expandShellWord } from './framework/completion.ts';
 import { adviseOnError, type ClusterChoice } from './framework/deployment.ts';
+import { Effects, Interruption } from './framework/effects.ts';
 import { withTypedCommands } from './framework/typed-commands.ts';
 import { bypassProxyForLoopback } from './proxy-variables.ts';
 import { processTerminal, type Terminal, warningLine, withoutColor } from './terminal/terminal.ts';
@@ -40,7 +41,8 @@ function report(terminal: Terminal, error: unknown, json: boolean, choice: Clust
   const message = text.replace(/\s*\n\s*/g, ' ');
   const steps = error instanceof CommandError ? error.steps : [];
   if (json) {
-    const own = { code, message, ...(steps.length > 0 && { steps }) };
+    const fields = error instanceof Interruption && error.fields;
+    const own = { code, message, ...(steps.length > 0 && { steps }), ...fields };
     const failure = error instanceof CairnError ? error.refusal : { error: own };
     terminal.print(JSON.stringify(failure));
   }
@@ -86,6 +88,7 @@ export async function run(given: readonly string[], session: Session): Promise<n
   };
   let json = words.includes('--json');
   let choice: ClusterChoice = {};
+  const effects = new Effects();
   try {
     const names = (kind: NameKind, directory?: string) => namesForCompletion(own, kind, directory);
     // Exit with a usage error, so that a script with an empty command variable fails visibly.
@@ -112,11 +115,15 @@ export async function run(given: readonly string[], session: Session): Promise<n
       terminal.note(warningLine(warning));
     }
     const isLongRunning = command.handlesInterrupt;
-    const work = command.execute(values, { terminal, signal, isLongRunning }, typed);
+    const work = command.execute(values, { terminal, signal, isLongRunning, effects }, typed);
     // Ctrl-C aborts immediately, unless the command handles it and shuts down gracefully.
     const result = await (command.handlesInterrupt ? work : unlessInterrupted(signal, work));
     return typeof result === 'number' ? result : printResult(terminal, result, json);
   } catch (error) {
+    const isInterrupted = signal.aborted && describeFailure(error).code === 'INTERRUPTED';
+    const interruption = isInterrupted ? effects.report() : null;
+    // The results that are already printed do not cover the writes that were still in flight.
+    if (interruption !== null) return report(terminal, interruption, json, choice);
     // Do not print a JSON error after a JSON result.
     return report(terminal, error, json && !hasPrinted, choice);
   }

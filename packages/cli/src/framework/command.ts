@@ -8,12 +8,15 @@ import { exitCodes, variableIn } from '@cairn/platform';
 import { usageError } from '@cairn/toolkit';
 import { ZodBoolean, ZodEnum, ZodNumber, type z } from 'zod';
 import { type Terminal, warningLine } from '../terminal/terminal.ts';
+import type { Effects } from './effects.ts';
 import { checkMode, helpHint, isSet, labelOf, type Modes } from './modes.ts';
 
 export interface Session {
   readonly terminal: Terminal;
   /** Aborted by the first Ctrl-C. */
   readonly signal: AbortSignal;
+  /** Records what the command may have changed, for the report after Ctrl-C. */
+  readonly effects?: Effects;
   /** True if the command can run indefinitely, like a service. */
   readonly isLongRunning?: boolean | undefined;
   /** The value of --timeout-ms, if it is on the command line. */

@@ -14,15 +14,17 @@ export const canPrompt = ({ interactive }: Session['terminal']): boolean =>
 
 /** Returns if the user types `word`, otherwise throws. */
 export async function confirm(
-  { terminal, signal }: Session,
+  { terminal, signal, effects }: Session,
   { loss, word, yes }: { readonly loss: string; readonly word: string; readonly yes: boolean },
 ): Promise<void> {
   if (yes) return;
   if (!canPrompt(terminal)) throw usageError(`${loss} Add --yes to proceed without a prompt.`);
   terminal.note(paint('yellow', loss));
   const lines = createInterface({ input: process.stdin, output: process.stderr });
+  if (effects) effects.isPrompting = true;
   try {
     const typed = await lines.question(`Type ${word} to continue: `, { signal });
+    if (effects) effects.isPrompting = false;
     if (trimmed(typed) === word) return;
   } finally {
     lines.close();

@@ -96,6 +96,7 @@ export async function connect(input: ConnectionInput, session: Session): Promise
   const target = targetOf(input, session);
   const { signal, terminal, isLongRunning } = session;
   const bus = await connectTarget(target, { name: 'cairn', optionNames, signal });
+  session.effects?.watch(bus);
   if (isLongRunning) {
     const warn = (sentence: string) => terminal.note(`cairn: ${sentence}`);
     warnOfExpiries(() => expiriesOf(target), warn);

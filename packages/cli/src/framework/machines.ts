@@ -45,16 +45,22 @@ export function deployContextOf(input: MachinesInput, session: CommandSession): 
 export const defaultMachinesInput = ({ clusterDir }: CommandSession): MachinesInput =>
   z.object(connectionOptions).parse({ dir: clusterDir.directory });
 
-/** Runs `work` while no other command changes the orderers of the cluster directory. */
+/**
+ * Runs `work` while no other command changes the orderers of the cluster directory. With
+ * `plansFirst`, `work` itself reports when its changes begin.
+ */
 export function withMachines<T>(
   input: MachinesInput,
   session: CommandSession,
   work: (machines: typeof import('@cairn/cluster/machines'), context: DeployContext) => Promise<T>,
+  { plansFirst = false } = {},
 ): Promise<T> {
   // An unreadable key must be reported before any machine changes.
   targetOf(ownConnectionInput(input, session), session);
   for (const path of input.signWith?.split(',') ?? []) readSeedFile(path.trim());
-  return withProcessLock(session.clusterDir, async () =>
-    work(await import('@cairn/cluster/machines'), deployContextOf(input, session)),
-  );
+  return withProcessLock(session.clusterDir, async () => {
+    const machines = await import('@cairn/cluster/machines');
+    if (!plansFirst) session.effects?.begin();
+    return await work(machines, deployContextOf(input, session));
+  });
 }

@@ -33,7 +33,7 @@ export interface ClusterQueries {
 }
 
 /** No genesis block has this hash, so a request to start that channel has no effect. */
-const UNUSED_CHANNEL_ID = '00'.repeat(HASH_BYTES);
+export const UNUSED_CHANNEL_ID = '00'.repeat(HASH_BYTES);
 
 export const createQueries = (connection: Connection): ClusterQueries => ({
   clusterDir: connection.clusterDir,

@@ -25,6 +25,8 @@ import { quote, runScript } from './ssh.ts';
 export interface DeployOptions extends RolloutOptions {
   readonly dryRun?: boolean;
   readonly offlineDir?: string | undefined;
+  /** Called after planning, before the first change. */
+  readonly onPlanned?: () => void;
 }
 
 export interface DeployReport {
@@ -57,6 +59,7 @@ export async function deploy(
     const channels = defined.filter((channel) => !known.includes(channel));
     return { ...report, channels, failure: rollout.failure };
   }
+  options.onPlanned?.();
   await withFileLock(clusterDir, () => forgetUncreatedChannels(clusterDir, defined));
   await rollout.prepare();
   await rollout.start();

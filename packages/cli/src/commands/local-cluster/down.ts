@@ -16,12 +16,13 @@ export const downCommand = defineCommand({
   },
   isDestructive: true,
   schema: z.object(commonOptions),
-  run: async (_, { clusterDir, terminal }) => {
+  run: async (_, { clusterDir, terminal, effects }) => {
     terminal.note(`Stopping the cluster in ${clusterDir.directory}.`);
     for (const warning of await describeSharedOutages(clusterDir))
       terminal.note(warningLine(warning));
     const unrecorded = unrecordedProcesses(clusterDir);
     const launched = unrecorded.filter(({ isLaunched }) => isLaunched);
+    effects?.begin();
     const stopped = await stopCluster(clusterDir, launched);
     const lines = stopped.map(({ name, kind }) => `${name} ${kind}`);
     const running = unrecorded

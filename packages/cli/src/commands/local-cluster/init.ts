@@ -77,7 +77,7 @@ export const initCommand = defineCommand({
       { valueName: 'NAME' },
     ),
   }),
-  run: async (input, { clusterDir, terminal, typed }) => {
+  run: async (input, { clusterDir, terminal, typed, effects }) => {
     if (runningNames(clusterDir).length > 0) {
       throw clusterMismatch(
         `The cluster in ${clusterDir.directory} is running; stop it with "cairn down" first.`,
@@ -92,6 +92,7 @@ export const initCommand = defineCommand({
       throw usageError(
         'Machines use fixed ports, so the port options are only for a local cluster.',
       );
+    effects?.begin();
     const report = isDeployment
       ? await (await import('@cairn/cluster/machines')).prepareMachines(clusterDir, {
           ...input,

@@ -25,7 +25,8 @@ export const acceptLogLossCommand = defineCommand({
     data: argument(outputDirectory, 'Data directory of the orderer'),
     ...commonOptions,
   }),
-  run: async ({ data }, { terminal }) => {
+  run: async ({ data }, { terminal, effects }) => {
+    effects?.begin();
     const warn = (message: string): void => terminal.note(warningLine(message));
     const lostLog = await acceptLogLoss(data, warn).catch((error: unknown) => {
       throw error instanceof StoreError ? rejected(error.message) : error;

@@ -96,13 +96,21 @@ async function* findFaults(input: Input, session: CommandSession): AsyncGenerato
 
 async function run(input: Input, session: CommandSession): Promise<Result> {
   const { terminal } = session;
-  const report = await withMachines(input, session, ({ deploy }, context) =>
-    deploy(input, context),
+  const report = await withMachines(
+    input,
+    session,
+    ({ deploy }, context) =>
+      deploy({ ...input, onPlanned: () => session.effects?.begin() }, context),
+    { plansFirst: true },
   );
   const { failure, ...json } = report;
   const outcome = { json: { ...json, dryRun: input.dryRun }, ...(failure !== null && { failure }) };
   if (input.dryRun) return { ...outcome, text: describePreview(report) };
   if (failure !== null) throw failure;
+  session.effects?.describeWith(() => ({
+    outcome: 'complete',
+    message: 'The deployment is complete, but was not checked. To check it, run "cairn doctor".',
+  }));
   if (!input.json) terminal.print(describeOutcome(report));
   terminal.note('  checking the deployment');
   const checked = await reportFindings(findFaults(input, session), terminal, input.json);

@@ -27,7 +27,8 @@ export const downgradeCommand = defineCommand({
     }),
     ...commonOptions,
   }),
-  run: async ({ data, to }, { terminal }) => {
+  run: async ({ data, to }, { terminal, effects }) => {
+    effects?.begin();
     const changed = await withProgress(
       terminal,
       `converting ids for release ${to}`,

@@ -122,6 +122,7 @@ async function stop(
       const message = `${risk.reason} ${risk.remedy}, or add --force.`;
       throw cairnError('QUORUM_AT_RISK', { message });
     }
+    session.effects?.begin();
     const result = await stopOrderer(clusterDir, orderer);
     await waitForSuccessors(orderer, surveys, session);
     return stopResultOf(orderer, result, session);
@@ -161,6 +162,7 @@ async function start(
   const progress = (step: string): void => {
     if (!json) terminal.note(`  ${step}`);
   };
+  session.effects?.begin();
   const started = await startOrderer(clusterDir, orderer, progress, { fullCheck });
   const wait = { started, timeoutMs, progress };
   const { statusSuffix, stale } = await waitForCatchUp(clusterDir, orderer, wait);
@@ -201,6 +203,7 @@ export const killCommand = defineCommand({
       );
     const risk = findQuorumRisk(await surveyBeforeStop(clusterDir, orderer), orderer);
     if (risk !== null && !json) terminal.note(warningLine(risk.reason));
+    session.effects?.begin();
     return stopResultOf(orderer, await stopOrderer(clusterDir, orderer, true), session);
   },
 });
@@ -232,6 +235,8 @@ export const restartCommand = defineCommand({
   schema: restartSchema,
   run: async (input, session) => {
     await stop(input, session);
+    // Repeating the restart would stop an orderer that is still catching up.
+    session.effects?.advise(`To finish, run "cairn orderer start ${input.orderer}".`);
     return await start({ ...input, fullCheck: false }, session);
   },
 });

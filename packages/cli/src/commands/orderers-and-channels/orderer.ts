@@ -125,7 +125,10 @@ async function add(input: Input, session: CommandSession): Promise<Result> {
   const name = ordererNameIn(input);
   if (input.machine !== undefined) return await addOnMachine(name, input, session);
   const { addOrderer } = await import('@cairn/cluster/orderers');
-  const added = await withProcessLock(clusterDir, () => addOrderer(clusterDir, { ...input, name }));
+  const added = await withProcessLock(clusterDir, () => {
+    session.effects?.begin();
+    return addOrderer(clusterDir, { ...input, name });
+  });
   const { configuration, isRunning } = added;
   const [channel = 'CHANNEL'] = requireClusterFile(clusterDir).channels;
   const start = isLocal(input, terminal)
@@ -167,9 +170,10 @@ async function remove(input: Input, session: CommandSession): Promise<Result> {
     machine &&
     (await import('@cairn/cluster/machines')).retireOn(machine, deployContextOf(input, session));
   const ask = (loss: string) => confirm(session, { loss, word: name, yes: input.yes });
-  const removed = await withClusterLock(input, session, (connection) =>
-    removeOrderer(name, connection, observerOf(session), ask, remote),
-  );
+  const removed = await withClusterLock(input, session, (connection) => {
+    session.effects?.begin();
+    return removeOrderer(name, connection, observerOf(session), ask, remote);
+  });
   const lines = [`${tick} ${name} is no longer in the cluster.`, `  data  ${removed.kept}`];
   if (!isLocal(input, session.terminal))
     lines.push(`  ${describeUsersUpdate(session.clusterDir, session.terminal)}`);
@@ -192,6 +196,7 @@ async function rotate(input: Input, session: CommandSession): Promise<Result> {
     const { replaceKeyHere } = await import('@cairn/cluster/rotation');
     // The orderer's systemd unit can override the data directory and keys in its file.
     const { environment } = setupOfFile(config, terminal.environment);
+    session.effects?.begin();
     const key = await replaceKeyHere(loadOrdererConfig(config, environment));
     terminal.note(`Add the orderer to its channels again. ${BACKUP_ADVICE}`);
     return { json: { key }, text: `The signing key is ${key}.` };

@@ -131,6 +131,7 @@ async function exportOwn(input: Input, session: CommandSession): Promise<Result>
   if (out === undefined)
     throw usageError('--out is missing. See "cairn organization export --help".');
   const { clusterDir } = session;
+  session.effects?.begin();
   const { file, ...change } = await exportOrganization(
     clusterDir,
     route,
@@ -166,6 +167,7 @@ async function replaceKey({ yes, json }: Input, session: CommandSession): Promis
   const loss = `${name} gets a new administrator key and fingerprint, and its orderers restart.`;
   await confirm(session, { loss, word: name, yes });
   const progress = (step: string) => void (json || session.terminal.note(`  ${step}`));
+  session.effects?.begin();
   const report = await replaceAdministratorKey(session.clusterDir, progress);
   const { key, oldKey, oldSeed, others } = report;
   const steps = [
@@ -183,6 +185,7 @@ async function replaceKey({ yes, json }: Input, session: CommandSession): Promis
 async function add(paths: string[], input: Input, session: CommandSession): Promise<Result> {
   const { fingerprint } = input;
   const consent = consentOf(input, session);
+  session.effects?.begin();
   const { added, ...change } = await addOrganizations(
     session.clusterDir,
     paths,
@@ -261,6 +264,7 @@ async function remove(name: string, input: Input, session: CommandSession): Prom
     const loss = `${remaining.join(' ')} Disconnecting an organization does not change any channel, and can cost a channel its quorum if the organization still votes.`;
     await confirm(session, { loss, word: name, yes: input.yes });
   }
+  session.effects?.begin();
   const change = await removeOrganization(session.clusterDir, name);
   return {
     json: { name, remaining, ...change },

@@ -146,6 +146,7 @@ export const restoreCommand = defineCommand({
       }
       for (const warning of [...contents.otherLedgers, ...contents.warnings]) warn(warning);
     };
+    session.effects?.begin();
     const restoring = withProgress(terminal, 'restoring (percent)', 100, (progress) =>
       restoreData({
         from,

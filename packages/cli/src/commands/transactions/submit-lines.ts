@@ -20,6 +20,7 @@ import { exitCodes } from '@cairn/platform';
 import { formatCount, formatNumber, formatRange, unavailable } from '@cairn/toolkit';
 import { CairnError, type Rejection } from '@cairn/transport';
 import type { CommandSession, Result } from '../../framework/command.ts';
+import type { InterruptionReport } from '../../framework/effects.ts';
 import { typedCommand } from '../../framework/typed-commands.ts';
 import { progressBar } from '../../terminal/progress.ts';
 
@@ -52,6 +53,15 @@ function describeRemainingLines({ unknown, open, lastRead, isRead }: LineRun): s
 
 const describeLastError = ({ lastError }: LineRun): string =>
   lastError === null ? '' : ` Last error: ${lastError.message}`;
+
+function describeInterruption(run: LineRun, lines: LineInput, command: string): InterruptionReport {
+  const [summary, idPrefix] = [summaryOf(run, lines), lines.idPrefix ?? undefined];
+  const isUnknown = run.unknown + run.open.length > 0;
+  if (run.isRead && !isUnknown) return { outcome: 'complete', idPrefix, message: summary };
+  const message = `${summary} The run is incomplete: ${describeRemainingLines(run)}.${describeLastError(run)} To resume, run this with the same input: ${command}`;
+  const ids = run.open.map(({ id }) => id);
+  return { outcome: isUnknown ? 'unknown' : 'incomplete', ids, idPrefix, message };
+}
 
 const EMPTY_INPUT_NOTE =
   'Nothing to submit: the input is empty or has only header rows and blank rows. Check that it is the right file.';
@@ -130,14 +140,10 @@ export async function submitLines(
   const command = typedCommand(terminal, resumeCommand(lines.idPrefix ?? undefined));
   const run = new LineRun(plan);
   const bar = progressBar(terminal, 'submitting', lines.lineCount ?? 0);
-  const reportInterruption = (): void => {
+  session.effects?.describeWith(() => {
     bar.stop();
-    terminal.note(
-      `${summaryOf(run, lines)} Interrupted: ${describeRemainingLines(run)}.${describeLastError(run)}`,
-    );
-    terminal.note(`To resume, run this with the same input: ${command}`);
-  };
-  signal.addEventListener('abort', reportInterruption);
+    return describeInterruption(run, lines, command);
+  });
   try {
     for await (const { line, outcome } of run.outcomes(channel, input.timeoutMs, input)) {
       if (json) terminal.print(JSON.stringify(outcome));
@@ -149,7 +155,6 @@ export async function submitLines(
     }
   } finally {
     bar.stop();
-    signal.removeEventListener('abort', reportInterruption);
   }
   const { isRead, unknown, exitCode } = run;
   const text = summaryOf(run, lines);

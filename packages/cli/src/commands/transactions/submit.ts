@@ -33,6 +33,7 @@ import {
 import { readTextInput } from '../../given-file.ts';
 import { tick } from '../../terminal/present.ts';
 import { paint } from '../../terminal/terminal.ts';
+import { NOT_SENT, trackSubmission } from './submit-interruption.ts';
 import { submitLines } from './submit-lines.ts';
 
 const idPrefixSchema = z
@@ -127,14 +128,21 @@ async function submitOne(channel: ChannelClient, input: Input, session: Session)
   const { payload = '', id, key, after = 0 } = input;
   const { terminal, signal } = session;
   const bytes = payload === '-' ? await buffer(process.stdin) : payload;
-  const submitting =
+  const isTyped = payload === '-' && process.stdin.isTTY;
+  const saveTyped = () =>
+    `The payload that you typed is saved in ${saveToTempFile('payload', bytes)}.`;
+  const advise = ([sentId = '']: readonly string[]): string => {
+    const same = key === undefined ? `--id ${quoteForShell(sentId)}` : `--after ${after}`;
+    const content = payload === '-' ? 'input' : 'payload';
+    const advice = `To get the receipt without creating a duplicate, repeat the command with ${same} and the same ${content}.`;
+    return isTyped ? `${advice} ${saveTyped()}` : advice;
+  };
+  const submit = (): Promise<Receipt> =>
     key === undefined
       ? channel.submit(bytes, { id, signal })
       : channel.key(key).append(bytes, { after, signal });
-  const receipt = await submitting.catch((error) => {
-    if (payload === '-' && process.stdin.isTTY) {
-      terminal.note(`The payload that you typed is saved in ${saveToTempFile('payload', bytes)}.`);
-    }
+  const receipt = await trackSubmission(session, submit, advise).catch((error) => {
+    if (isTyped && !signal.aborted) terminal.note(saveTyped());
     throw error;
   });
   return { json: receipt, text: describeReceipt(receipt) };
@@ -148,13 +156,18 @@ function describeReceipt({ id, index, block, duplicate }: Receipt): string {
 async function submitAtomic(
   channel: ChannelClient,
   path: string,
-  { signal }: Session,
+  session: Session,
 ): Promise<Result> {
   // The file has the format of the REST API. Other uses of this command do not need that package.
   const { parseAtomicBatch } = await import('@cairn/gateway');
   const { source, text } = await readTextInput(path);
   const items = parseAtomicBatch(Buffer.from(text), source);
-  const receipts = await channel.submitAtomic(items, { signal });
+  const receipts = await trackSubmission(
+    session,
+    () => channel.submitAtomic(items, { signal: session.signal }),
+    () =>
+      'To get the receipts without creating duplicates, repeat the command with the same input.',
+  );
   return { json: { status: 200, receipts }, text: receipts.map(describeReceipt).join('\n') };
 }
 
@@ -224,6 +237,7 @@ export const submitCommand = defineCommand({
   },
   run: async (input, session) => {
     checkSource(input);
+    session.effects?.describeWith(() => NOT_SENT);
     return await withConnection(input, session, ({ client }) => {
       const { author } = input;
       const signing = author !== undefined && { author: authorFile(session.clusterDir, author) };

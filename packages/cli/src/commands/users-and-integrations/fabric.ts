@@ -27,6 +27,7 @@ import {
   nameSchema,
   readFileOrFail,
   unavailable,
+  unlessInterrupted,
   untilInterrupted,
   usageError,
 } from '@cairn/toolkit';
@@ -374,8 +375,11 @@ export const fabricCommand = defineCommand({
   async run(input, session) {
     // Imported lazily, because no other command needs it.
     const { Rejected } = await import('@cairn/fabric');
-    const work = input.action === 'upgrade' ? upgrade : runAdapter;
-    return work(input, session).catch((error: unknown) => {
+    const work =
+      input.action === 'upgrade'
+        ? unlessInterrupted(session.signal, upgrade(input, session))
+        : runAdapter(input, session);
+    return work.catch((error: unknown) => {
       throw error instanceof Rejected ? usageError(error.message) : error;
     });
   },

@@ -96,11 +96,12 @@ function tokenFileNotes({ clusterDir, terminal }: CommandSession): string[] {
 }
 
 async function addNatsUser(
-  { clusterDir, terminal }: CommandSession,
+  { clusterDir, terminal, effects }: CommandSession,
   cluster: ClusterFile | null,
   spec: UserSpec,
 ): Promise<Result> {
   const { name, access } = spec;
+  effects?.begin();
   const user = await addUser(clusterDir, spec);
   const isReloaded = cluster !== null && (await reloadUsers(clusterDir, user));
   const clusterState = cluster === null ? 'elsewhere' : isReloaded ? 'running' : 'stopped';
@@ -154,6 +155,7 @@ async function addTokenUser(
 ): Promise<Result> {
   const { name, access } = spec;
   const { clusterDir, terminal } = session;
+  session.effects?.begin();
   const user = await addHttpUser(clusterDir, spec);
   const local = isLocal({ dir: clusterDir.directory }, terminal) ? cluster : null;
   const address = local?.orderers[0]?.http ?? restAddressOf(session);
@@ -175,6 +177,10 @@ async function rotate(
   session: CommandSession,
   spec: Parameters<typeof rotateToken>[1],
 ): Promise<Result> {
+  session.effects?.begin();
+  session.effects?.advise(
+    'Check "cairn user list" before you repeat the command, because each run replaces the token again.',
+  );
   const rotated = await rotateToken(session.clusterDir, spec);
   const endsAt = rotated.rotatedExpireAt.at(-1);
   const text = [
@@ -203,6 +209,8 @@ function listUsersResult({ clusterDir, terminal }: CommandSession): Result {
 
 async function remove(session: CommandSession, name: string): Promise<Result> {
   const { clusterDir, terminal } = session;
+  session.effects?.begin();
+  session.effects?.advise(`If "cairn user list" still shows ${name}, run the same command again.`);
   const { isLast, ...removed } = await removeUser(clusterDir, name);
   const { isCutOff, signingKey } = removed;
   const text = [`${tick} Removed user ${name}.`];

@@ -253,6 +253,7 @@ export async function editConfig(input: ChannelInput, session: CommandSession): 
       // The user wrote this change, so signing it needs no confirmation.
       withAdministration({ ...input, yes: true }, session, async (open) => {
         const change = parseChange(path, edited);
+        session.effects?.advise(`To finish, take the saved edit and ${whatToDo(path)}.`);
         if (typeof input.out === 'string') {
           await warnAboutChange(before, change.settings, open);
           const approvals = allApprovals(change, before, input, open.clusterDir);
