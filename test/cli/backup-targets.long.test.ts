@@ -123,10 +123,11 @@ test('a backup of another ledger is restored only with --force, and with a warni
   const stderr = expect.stringContaining('another ledger named mychannel');
   expect(await cairnHere(words)).toMatchObject({ exitCode: 1, stderr });
   expect(existsSync(to)).toBe(false);
-  // The refusal over existing data advises --force, so the other ledger must be reported first.
   mkdirSync(to);
   writeFileSync(join(to, 'data.mdb'), 'earlier data');
   expect(await cairnHere(words)).toMatchObject({ exitCode: 1, stderr });
+  expect(await cairnHere([...words, '--replace'])).toMatchObject({ exitCode: 1, stderr });
+  expect(readFileSync(join(to, 'data.mdb'), 'utf8')).toBe('earlier data');
   const forced = await cairnHere([...words, '--force']);
   expect(forced).toMatchObject({ exitCode: 0, stderr });
   expect(forced.stdout).not.toContain('regains its vote');

@@ -66,7 +66,7 @@ describe('an orderer with a lost disk', () => {
     const kept = join(directory.path, 'kept');
     copyData(path, kept);
     expect((await here('restore', kept, 'orderer2')).stderr).toMatch(
-      /already contains data.*--force/,
+      /already contains data.*--replace/,
     );
     rmSync(data('orderer2'), { recursive: true });
     await done('restore', kept, 'orderer2');

@@ -21,8 +21,8 @@ test.each(moveSteps)('moving an orderer stops when %s fails', (failing) => {
   expect(stdout.trim().split('\n')).toEqual(moveSteps.slice(0, moveSteps.indexOf(failing) + 1));
 });
 
-test('a restore over existing data advises a quorum check before --force', async () => {
+test('a restore over existing data advises a quorum check before --replace', async () => {
   for (const directory of [backup, data]) writeFileSync(join(directory, 'data.mdb'), 'data');
   const { notes } = await cairn(['orderer', 'restore', backup, '--to', data, '--dir', backup]);
-  expect(notes).toMatch(/already contains data.*a leader for each of its channels.*--force/s);
+  expect(notes).toMatch(/already contains data.*a leader for each of its channels.*--replace/s);
 });

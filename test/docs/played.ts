@@ -97,7 +97,7 @@ cairn orderer accept-log-loss .cairn/data/orderer5
 cairn orderer accept-log-loss DATA_DIRECTORY
 cairn orderer downgrade .cairn/data/orderer5 --to 0.9
 cairn orderer downgrade .cairn/data/orderer5
-cairn orderer restore PATH orderer5 --force
+cairn orderer restore PATH orderer5 --replace
 + rm -r .cairn/data/orderer5/*
 cairn orderer restore PATH orderer5
 cairn orderer restore PATH --to /var/lib/cairn/orderer5
@@ -122,7 +122,7 @@ cairn follow --archive /archive --genesis mychannel.genesis --since id:close-q2 
 cairn orderer backup orderer1
 cairn orderer stop orderer1
 + cp -r .cairn/data/orderer1/backups/* of-orderer1
-cairn orderer restore PATH orderer1 --force
+cairn orderer restore PATH orderer1 --replace
 cairn orderer start orderer1
 cairn user add billing
 cairn submit -c mychannel 'hello' --user billing

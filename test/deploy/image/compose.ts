@@ -134,18 +134,19 @@ export function testCompose(): void {
     );
     expect(exported).toContain('keys/admin.signing.nk');
     expect(exported).not.toMatch(/orderer\d\.signing\.nk/);
-    const [importKeys, recover, replace, add] = commandsIn(
+    const [functions, importKeys, restore, recover, replace, add] = commandsIn(
       'lost-compose-host.md#rebuild-the-cluster',
     );
     await admin.follow(
       destroy,
+      functions,
       importKeys,
       'backup=$(echo backups/*Z)',
-      admin.block('restore-a-backup'),
+      restore,
       admin.untilStarted(3),
       `${recover!.trim()} --yes`,
     );
-    await admin.follow(replace, ...numbers.map(admin.untilStarted), add);
+    await admin.follow(functions, replace, ...numbers.map(admin.untilStarted), add);
     await admin.follow('docker compose up --wait');
     await admin.expectRecovered();
   });

@@ -138,16 +138,26 @@ export function testProcedures(admin: Administrator) {
     );
   });
 
-  test('a downloaded backup can be restored', async () => {
-    const output = await admin.follow(
+  test('a downloaded backup is restored only if it holds the same ledger', async () => {
+    const restore = admin.block('restore-a-backup');
+    const chooseBackup = 'backup=$(echo backups/*Z)';
+    const inChannels = (script: string) => asAdministrator(`(cd ${cluster}/channels; ${script})`);
+    // With another genesis block, the backup is of another ledger than the cluster's.
+    const refusal = await admin.follow(
       'install -d -o 1000 backups',
       admin.block('back-up-an-orderer'),
+      admin.block('save-the-genesis-blocks'),
       'cairn submit -c mychannel newer',
       'stop_orderer 3',
-      'backup=$(echo backups/*Z)',
-      admin.block('restore-a-backup'),
+      chooseBackup,
+      inChannels('mv mychannel.genesis own; cp audit.genesis mychannel.genesis'),
+      `if ${restore}then false; fi`,
+      inChannels('mv own mychannel.genesis'),
     );
+    expect(refusal).toContain('another ledger named mychannel');
+    const output = await admin.follow(chooseBackup, restore);
     expect(output).toContain('Restored the backup');
+    expect(output).not.toContain('was not checked');
     await admin.expectRecovered();
   });
 

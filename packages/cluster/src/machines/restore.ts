@@ -40,7 +40,7 @@ const resultSchema = z.object({ warnings: z.array(z.string()).default([]) });
  */
 export async function restoreOnMachine(
   machine: Host,
-  { backup, force }: { readonly backup: string; readonly force: boolean },
+  { backup, force, replace }: RestoreRequest,
   context: DeployContext,
   beforeStop: () => Promise<void> = async () => {},
 ): Promise<void> {
@@ -64,11 +64,12 @@ export async function restoreOnMachine(
   );
   const unit = quote(unitOf(machine, 'orderer'));
   const restore = `${REMOTE_CLI} orderer restore ${quote(`${staging}/backup`)} --dir ${quote(staging)} --to ${quote(data)}`;
+  const flag = force ? ' --force' : replace ? ' --replace' : '';
   const script = `${pins.join('')}resume=:
 if systemctl is-active --quiet ${unit}; then resume="systemctl start"; fi
 trap ${quote(`rm -rf ${quote(staging)}; $resume ${unit}`)} EXIT
 systemctl stop ${unit}
-result=$(${restore} --json${force ? ' --force' : ''} 2>${quote(`${staging}/log`)}) || fail "$(tail -n 1 ${quote(`${staging}/log`)})"
+result=$(${restore} --json${flag} 2>${quote(`${staging}/log`)}) || fail "$(tail -n 1 ${quote(`${staging}/log`)})"
 echo ${identityOf(backup)} >${RESTORED_MARKER}
 echo "$result" | report result
 `;
@@ -80,6 +81,8 @@ echo "$result" | report result
 export interface RestoreRequest {
   readonly backup: string;
   readonly force: boolean;
+  /** Allows existing data like `force`, but not a damaged backup or another ledger. */
+  readonly replace?: boolean;
   readonly offlineDir?: string | undefined;
 }
 
@@ -105,7 +108,7 @@ export async function restoreOrderer(
   context: DeployContext,
 ) {
   const { clusterDir, observer, asAdministrator } = context;
-  const { backup, force, offlineDir } = request;
+  const { backup, force, replace, offlineDir } = request;
   const machine = requireMachine(clusterDir, name);
   requireBackup(backup);
   if (offlineDir !== undefined) requireOfflineDirectory(offlineDir, clusterDir);
@@ -123,9 +126,9 @@ export async function restoreOrderer(
     observer,
   );
   const isRestored = facts.hasData && marker('id').trim() === identityOf(backup);
-  if (facts.hasData && !isRestored && !force) {
+  if (facts.hasData && !isRestored && !force && !replace) {
     throw rejected(
-      `${labelOf(machine)} already has data. To restore the backup anyway, add --force, which keeps that data under another name.`,
+      `${labelOf(machine)} already has data. To restore the backup anyway, add --replace, which keeps that data under another name.`,
     );
   }
   // A restored orderer cannot vote until a quorum of the others readmits it.

@@ -43,9 +43,8 @@ const restoreSchema = z.object({
     'Data directory to restore to, for an orderer outside the local cluster',
     { valueName: 'DIR' },
   ),
-  force: toggle(
-    'Restore even if the backup is damaged or holds another ledger, or if the directory has data, which is kept under another name',
-  ),
+  replace: toggle('Restore even if the directory has data, which is kept under another name'),
+  force: toggle('Like --replace, but also accept a backup that has lost records or another ledger'),
   offlineDir: offlineDirOption(
     "Directory with the orderer's offline seed, if its machine has been replaced",
   ),
@@ -104,7 +103,7 @@ function targetOf({ orderer, to }: Input, clusterDir: ClusterDirectory): string 
 
 function adviceFor({ code, details }: StoreError): string {
   if (code === 'DATA_FILE_EXISTS') {
-    return ' A restored orderer cannot vote until a quorum readmits it. If "cairn status" shows a leader for each of its channels while it is stopped, add --force, which keeps that data under another name. Otherwise, start the orderer with its data, or see docs/operations/recover.md if the data is damaged.';
+    return ' A restored orderer cannot vote until a quorum readmits it. If "cairn status" shows a leader for each of its channels while it is stopped, add --replace, which keeps that data under another name. Otherwise, start the orderer with its data, or see docs/operations/recover.md if the data is damaged.';
   }
   if (details.record !== LOST_RECORDS) return '';
   return ' Use another backup, or add --force to restore the intact records.';
@@ -120,12 +119,12 @@ export const restoreCommand = defineCommand({
       'restore an orderer outside a local cluster',
     'cairn orderer restore PATH orderer1 --offline-dir /mnt/offline':
       'set up an empty machine from a backup and an offline seed',
-    'cairn orderer restore PATH orderer5 --force': 'keep the existing data under another name',
+    'cairn orderer restore PATH orderer5 --replace': 'keep the existing data under another name',
   },
   schema: restoreSchema,
   run: async (input, session) => {
     const { clusterDir, terminal } = session;
-    const { backup: from, orderer, force } = input;
+    const { backup: from, orderer, force, replace } = input;
     if (orderer !== undefined && input.to === undefined && hasMachines(clusterDir))
       return await restoreOnMachine(orderer, input, session);
     if (input.offlineDir !== undefined)
@@ -152,7 +151,7 @@ export const restoreCommand = defineCommand({
         from,
         to,
         directoryId: deriveDirectoryId(realRandom.bytes(8)),
-        replacedName: force ? `replaced-${Date.now()}.mdb` : null,
+        replacedName: force || replace ? `replaced-${Date.now()}.mdb` : null,
         isLossAccepted: force,
         onProgress: (fraction) => progress(Math.floor(100 * fraction)),
         warn,
