@@ -221,6 +221,9 @@ function endWithNpm() {
 const { positionals, values } = parseWords();
 endWithNpm();
 step('Building', process.execPath, [join('tools', 'build', 'build.js')]);
+// The long tests keep the proxy for downloads, and inherit these exceptions.
+const { bypassProxyForLoopback } = await import('../packages/platform/dist/loopback.js');
+bypassProxyForLoopback(process.env);
 // Several long tests need these declaration files, and must not write them at the same time.
 if (isLong) checkTypes('packages/testing', 'grafana');
 say('\n── Set-up');

@@ -10,6 +10,7 @@ import http.client
 import json
 import os
 import random
+import re
 import sqlite3
 import ssl
 import sys
@@ -36,7 +37,15 @@ class NoRedirects(urllib.request.HTTPRedirectHandler):
         return None
 
 
-opener = urllib.request.build_opener(NoRedirects)
+class NoLocalProxy(urllib.request.ProxyHandler):
+    """urllib would send requests for this machine to HTTP_PROXY, which cannot deliver them."""
+
+    def proxy_open(self, request, *args):
+        host = urllib.parse.urlsplit(request.full_url).hostname or ""
+        return None if re.fullmatch(r"localhost|127(\.\d+){3}|::1", host) else super().proxy_open(request, *args)
+
+
+opener = urllib.request.build_opener(NoRedirects, NoLocalProxy)
 
 
 def report(reply):

@@ -1,4 +1,5 @@
 /** `npm run bench` lists the benchmarks, and `npm run bench -- <name> [flags]` runs one. */
+import { makeLoopbackReachable } from '@cairn/platform';
 import { ageBench } from './age/age.ts';
 import { type Bench, say } from './bench.ts';
 import { blockBench } from './block/block.ts';
@@ -66,6 +67,7 @@ async function main([name, ...words]: readonly string[]): Promise<number> {
     list([bench]);
     return 0;
   }
+  makeLoopbackReachable();
   await bench.run(words);
   return 0;
 }

@@ -4,6 +4,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer as createHttpServer } from 'node:http';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { preparePreview } from '@cairn/grafana';
@@ -12,6 +13,7 @@ import { type LocalCluster, startLocalCluster } from '../cli/support.ts';
 import { checkout } from '../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startGuarded } from '../support/guarded-process.ts';
+import { listenDuringTest } from '../support/listen.ts';
 import { findFreePorts } from '../support/ports.ts';
 import { hasProgram } from '../support/programs.ts';
 import { until } from '../support/until.ts';
@@ -80,6 +82,20 @@ describe('npm run watch', () => {
     const { exitCode, said } = await watch(['--dir', directoryWith(text)]);
     expect(exitCode).toBe(4);
     expect(said).toMatch(/^The cluster in .* is not running; "npm start" starts it\.\n$/);
+  });
+
+  test('reaches a local cluster behind a proxy', async () => {
+    const proxyPort = await listenDuringTest(createServer((socket) => socket.destroy()));
+    const port = await listenDuringTest(createHttpServer((_, response) => response.end()));
+    const orderer = { name: 'orderer1', operations: `http://127.0.0.1:${port}`, log: '/dev/null' };
+    const text = JSON.stringify({ orderers: [orderer], channels: ['mychannel'] });
+    const { said } = await watch(['--dir', directoryWith(text), '--channel', 'other'], {
+      NODE_USE_ENV_PROXY: '1',
+      http_proxy: `http://127.0.0.1:${proxyPort}`,
+      no_proxy: '',
+    });
+    // Only an orderer that has responded can rule out a channel.
+    expect(said).toContain('There is no channel "other"');
   });
 });
 

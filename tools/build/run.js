@@ -21,5 +21,7 @@ function builtPath(path) {
 const [entry = '', ...words] = process.argv.slice(2);
 if (words.includes('--help')) printHelp(entry);
 build();
+const { makeLoopbackReachable } = await import('../../packages/platform/dist/loopback.js');
+makeLoopbackReachable();
 process.argv = [process.execPath, builtPath(entry), ...words];
 await import(pathToFileURL(builtPath(entry)).href).catch(exitOnUsageError);

@@ -18,9 +18,11 @@
  * Exit codes: 0 success or Prometheus is already running, 1 a check failed, 2 usage error, 3
  * channel not found, 4 the cluster, Prometheus or the port is unavailable, 130 interrupted.
  */
+
 import { once } from 'node:events';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { makeLoopbackReachable } from '@cairn/platform';
 import { startPreview } from '../preview.ts';
 import { type ExitCode, exitCodes, WatchError } from './errors.ts';
 import { startGrafana } from './grafana.ts';
@@ -216,6 +218,7 @@ async function watch({ dir, port, channel: wanted, isReplay }: Options): Promise
 }
 
 async function main(): Promise<ExitCode> {
+  makeLoopbackReachable();
   await watch(readOptions());
   return exitCodes.done;
 }

@@ -10,6 +10,7 @@ export * from './errors.ts';
 export * from './freed-memory.ts';
 export * from './get-or-create.ts';
 export * from './key-files.ts';
+export * from './loopback.ts';
 export * from './network.ts';
 export * from './node-crypto.ts';
 export * from './secret-file.ts';

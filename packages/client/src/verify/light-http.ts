@@ -7,6 +7,7 @@ import {
   errorCodeOfStatus,
 } from '@cairn/platform/network';
 import { CairnError, cairnError, isRejection } from '@cairn/transport/errors';
+import { fetchWithLoopback } from './loopback-fetch.ts';
 import type { LightFetch } from './tree-source.ts';
 
 // This file runs in both browsers and Node.js, so it uses only APIs that both provide.
@@ -16,7 +17,7 @@ export type Fetch = (url: string) => Promise<Response>;
 const FETCH_TIMEOUT_MS = 10_000;
 
 const fetchWithTimeout: Fetch = (url) =>
-  fetch(url, { signal: AbortSignal.timeout(FETCH_TIMEOUT_MS) });
+  fetchWithLoopback(url, AbortSignal.timeout(FETCH_TIMEOUT_MS));
 
 /**
  * Creates the `fetch` option of a `LightClient`. `log` is the URL of the channel's log, such as

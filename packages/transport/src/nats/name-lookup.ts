@@ -6,7 +6,7 @@
 import dns, { type LookupAddress } from 'node:dns';
 import { createConnection, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { promisify } from 'node:util';
-import { getOrCreate } from '@cairn/platform';
+import { getOrCreate, lookupHintsFor } from '@cairn/platform';
 
 /**
  * A lookup's result is cached for this many times as long as the lookup took, so results from a
@@ -19,7 +19,7 @@ const lookups = new Map<string, Promise<LookupAddress[]>>();
 export function lookUp(host: string): Promise<LookupAddress[]> {
   return getOrCreate(lookups, host, () => {
     const startMs = performance.now();
-    const addresses = promisify(dns.lookup)(host, { all: true, hints: dns.ADDRCONFIG });
+    const addresses = promisify(dns.lookup)(host, { all: true, hints: lookupHintsFor(host) });
     const forget = () => lookups.delete(host);
     const keep = () =>
       setTimeout(forget, CACHE_DURATION_FACTOR * (performance.now() - startMs)).unref();
