@@ -7,6 +7,7 @@
  * This class documents the API and selects the ledger for each call. The work is done in `submit/`,
  * `keys/`, `read/`, `stream/` and `administer/`.
  */
+
 import { type ChannelSettings, type HeaderJson, shareClass, type Transaction } from '@cairn/ledger';
 import type { InfoReply, Receipt, TransactionReply } from '@cairn/transport';
 import { type Configuration, configure, readConfiguration } from './administer/settings.ts';
@@ -40,6 +41,7 @@ import type {
   Time,
   TreeOptions,
 } from './options.ts';
+import type { Payload } from './payload-input.ts';
 import type { ChannelPin } from './pin.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
@@ -186,7 +188,7 @@ export class ChannelClient {
    * @example
    * const { block } = await payments.submit('pay 5 to alice', { id: 'payment-17' });
    */
-  submit(payload: Uint8Array | string, options: SubmitOptions = {}): Promise<Receipt> {
+  submit(payload: Payload, options: SubmitOptions = {}): Promise<Receipt> {
     return this.#current.writer.submit(payload, options);
   }
 
@@ -214,7 +216,7 @@ export class ChannelClient {
    * ]);
    */
   submitAtomic(
-    items: readonly AtomicItem[],
+    items: readonly AtomicItem<Payload>[],
     options: AtomicOptions = {},
   ): Promise<AtomicReceipt[]> {
     return this.#track(this.#current.writer.submitAtomic(items, options));
@@ -241,7 +243,7 @@ export class ChannelClient {
    *   return sold < 100 ? { payload: `seat ${sold + 1}`, append: ['sale-17'] } : { payload: 'sold out' };
    * });
    */
-  update(options: UpdateOptions, decide: Decide): Promise<UpdateReceipt> {
+  update(options: UpdateOptions, decide: Decide<Payload>): Promise<UpdateReceipt> {
     return this.#track(this.#current.updates.update(options, decide));
   }
 
@@ -290,15 +292,15 @@ export class ChannelClient {
    * }
    */
   submitMany(
-    submissions: readonly Submission[],
+    submissions: readonly Submission<Payload>[],
     options?: SubmitManyOptions,
   ): AsyncIterableIterator<Submitted> & PromiseLike<SubmittedList>;
   submitMany(
-    submissions: Submissions,
+    submissions: Submissions<Payload>,
     options?: SubmitManyOptions,
   ): AsyncIterableIterator<Submitted>;
   submitMany(
-    submissions: Submissions,
+    submissions: Submissions<Payload>,
     options: SubmitManyOptions = {},
   ): AsyncIterableIterator<Submitted> {
     return this.#current.writer.submitMany(submissions, options);
@@ -560,13 +562,13 @@ export class ChannelClient {
    * signed and `channelId` is still null.
    */
   isSignedByAuthor(transaction: Transaction): boolean {
-    requireTransactionBytes(transaction);
+    const checked = requireTransactionBytes(transaction);
     if (transaction.signature !== undefined && this.channelId === null) {
       throw malformed(
         'isSignedByAuthor needs the channel id. Open the channel with genesis or channelId, or call info() first.',
       );
     }
-    return this.#reader.isSignedByAuthor(transaction);
+    return this.#reader.isSignedByAuthor(checked);
   }
 }
 

@@ -5,24 +5,30 @@
  */
 import type { Transaction } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport/errors';
+import { bytesOf, isBinary, type Payload, readingAdvice } from './payload-input.ts';
 
-/** Also accepts values from another realm, unlike `instanceof`. */
-const isBinary = (value: unknown): boolean =>
-  ArrayBuffer.isView(value) || Object.prototype.toString.call(value).endsWith('ArrayBuffer]');
-
-export function requireBytes(name: string, value: unknown): void {
+export function requireBytes(
+  name: string,
+  value: unknown,
+): asserts value is Exclude<Payload, string> {
   if (isBinary(value)) return;
   const type = value === null ? 'null' : typeof value;
-  const advice = 'If the value was stored as JSON, convert it back to bytes.';
+  const advice =
+    readingAdvice(value) ?? 'If the value was stored as JSON, convert it back to bytes.';
   const message = `${name} must be bytes (a Uint8Array), but its type is ${type}. ${advice}`;
   throw cairnError('MALFORMED_REQUEST', { message });
 }
 
-/** Checks the payload, and the author and signature if the transaction has them. */
-export function requireTransactionBytes(transaction: Omit<Transaction, 'id'>): void {
-  const { payload, author, signature } = transaction;
-  requireBytes('transaction.payload', payload);
-  if (author === undefined || signature === undefined) return;
-  requireBytes('transaction.author', author);
-  requireBytes('transaction.signature', signature);
+/** Checks and converts the payload, and the author and signature if the transaction has them. */
+export function requireTransactionBytes(
+  transaction: Omit<Transaction, 'payload'> & { readonly payload: Payload },
+): Transaction {
+  const convert = (name: 'payload' | 'author' | 'signature'): Uint8Array => {
+    const value = transaction[name];
+    requireBytes(`transaction.${name}`, value);
+    return bytesOf(value);
+  };
+  const converted = { ...transaction, id: transaction.id, payload: convert('payload') };
+  if (transaction.author === undefined || transaction.signature === undefined) return converted;
+  return { ...converted, author: convert('author'), signature: convert('signature') };
 }

@@ -1,5 +1,5 @@
 /** Checks the arguments of `update`, and converts a decision to the items of an atomic batch. */
-import { asBytes } from '@cairn/ledger';
+
 import { BATCH_TRANSACTIONS_MAX, cairnError, type Receipt } from '@cairn/transport';
 import {
   checkOptions,
@@ -10,6 +10,7 @@ import {
   writeChecks,
 } from '../checks.ts';
 import type { SubmitOptions } from '../options.ts';
+import { type Payload, snapshotOf } from '../payload-input.ts';
 import { type CheckedItem, checkItem } from '../submit/atomic.ts';
 import { checkKeyName } from '../submit/versions.ts';
 
@@ -41,14 +42,14 @@ export interface KeyVersion {
  * saw is still the newest. Without `append`, it rests on versions that were read during the call,
  * which are not a snapshot.
  */
-export interface Decision {
+export interface Decision<Payload = Uint8Array | string> {
   /** The record of the decision, which is committed under the call's id even for a rejection. */
-  readonly payload: Uint8Array | string;
+  readonly payload: Payload;
   /**
    * The next version of every key, in the order of `keys`. To change no key, omit it or return
    * `[]`. To depend on a key without changing its value, append the same payload again.
    */
-  readonly append?: readonly (Uint8Array | string)[] | undefined;
+  readonly append?: readonly Payload[] | undefined;
 }
 
 /**
@@ -60,7 +61,9 @@ export interface Decision {
  * committed. Act only on the receipt. It runs in its caller's async context, so it can read an
  * `AsyncLocalStorage`.
  */
-export type Decide = (newest: (KeyVersion | null)[]) => Decision;
+export type Decide<Payload = Uint8Array | string> = (
+  newest: (KeyVersion | null)[],
+) => Decision<Payload>;
 
 /** The result of `ChannelClient.update`. */
 export interface UpdateReceipt extends Receipt {
@@ -72,7 +75,11 @@ const list = createCheck(Array.isArray, 'an array');
 const updateChecks = { id: () => null, keys: list, author: writeChecks.author, ...readChecks };
 const decisionChecks = { payload: () => null, append: list };
 
-export function checkUpdate(channel: string, options: UpdateOptions, decide: Decide): void {
+export function checkUpdate(
+  channel: string,
+  options: UpdateOptions,
+  decide: Decide<Payload>,
+): void {
   checkOptions<UpdateOptions>('update', options, updateChecks);
   const { id, keys } = options;
   if (id === undefined || keys === undefined || typeof decide !== 'function') {
@@ -98,7 +105,7 @@ export function checkUpdate(channel: string, options: UpdateOptions, decide: Dec
  */
 export function decideItems(
   channel: string,
-  { id, keys, decide }: UpdateOptions & { readonly decide: Decide },
+  { id, keys, decide }: UpdateOptions & { readonly decide: Decide<Payload> },
   newest: ReadonlyMap<string, KeyVersion | null>,
   isSigned: boolean,
 ): CheckedItem[] {
@@ -113,7 +120,7 @@ export function decideItems(
       `decide must return { payload, append? } directly, not ${describeType(decision)}.`,
     );
   }
-  checkOptions<Decision>('A decision', decision, decisionChecks);
+  checkOptions<Decision<Payload>>('A decision', decision, decisionChecks);
   const { payload, append = [] } = decision;
   // A leader checks only the keys that a batch writes, so any other key could have changed.
   if (append.length > 0 && append.length !== keys.length) {
@@ -123,13 +130,8 @@ export function decideItems(
   const changes = Array.from(append, (each, at) => ({
     key: keys[at]!,
     after: versions[at]?.version ?? 0,
-    payload: copyOf(each),
+    payload: snapshotOf(each),
   }));
-  const items = [{ id, payload: copyOf(payload) }, ...changes];
+  const items = [{ id, payload: snapshotOf(payload) }, ...changes];
   return items.map((item) => checkItem(channel, item, isSigned));
-}
-
-function copyOf(payload: Uint8Array | string): Uint8Array | string {
-  const bytes = asBytes(payload);
-  return bytes === null ? payload : new Uint8Array(bytes);
 }

@@ -4,6 +4,7 @@
  * The submitter handles a batch as a single submission under the id of its first item. The code
  * that splits frames and retries individual submissions therefore cannot separate the items.
  */
+
 import { AUTHORSHIP_BYTES, type Authorship, type Transaction, versionId } from '@cairn/ledger';
 import {
   CairnError,
@@ -15,21 +16,22 @@ import {
 } from '@cairn/transport';
 import { type Checks, checkOptions, describeType, malformed, submitChecks } from '../checks.ts';
 import type { AtomicOptions } from '../options.ts';
+import type { Payload } from '../payload-input.ts';
 import { bodyBytesOf } from './pending.ts';
 import type { FrameLimits } from './request.ts';
 import { withBlockTime } from './timed-receipt.ts';
 import { isTransaction, transactionOf } from './transactions.ts';
 import { checkKeyName, requireEventId, versionCheck } from './versions.ts';
 
-interface ItemContent {
+interface ItemContent<Payload> {
   /** At least one byte. Strings are sent as UTF-8. */
-  readonly payload: Uint8Array | string;
+  readonly payload: Payload;
   /** The author and signature, if this item was signed elsewhere for this channel and id. */
   readonly authorship?: Authorship | undefined;
 }
 
 /** A transaction with an id that the application chose, such as a payment id. */
-export interface IdItem extends ItemContent {
+export interface IdItem<Payload = Uint8Array | string> extends ItemContent<Payload> {
   /** Of all batches that contain this id, at most one is committed. */
   readonly id: string;
   readonly key?: undefined;
@@ -37,7 +39,7 @@ export interface IdItem extends ItemContent {
 }
 
 /** The next version of a key, provided that its newest version is `after` (0 for a new key). */
-export interface KeyItem extends ItemContent {
+export interface KeyItem<Payload = Uint8Array | string> extends ItemContent<Payload> {
   readonly key: string;
   /** The version that this item follows. To append twice to one key, use consecutive values. */
   readonly after: number;
@@ -45,7 +47,7 @@ export interface KeyItem extends ItemContent {
 }
 
 /** One transaction of an atomic batch. */
-export type AtomicItem = IdItem | KeyItem;
+export type AtomicItem<Payload = Uint8Array | string> = IdItem<Payload> | KeyItem<Payload>;
 
 /** The receipt for one item of an atomic batch. */
 export interface AtomicReceipt extends Receipt {
@@ -76,7 +78,7 @@ const itemChecks = {
 /** Throws the error of the first invalid item. `isSigned` is true if the call has an author. */
 export function checkItems(
   channel: string,
-  items: readonly AtomicItem[],
+  items: readonly AtomicItem<Payload>[],
   isSigned: boolean,
 ): CheckedItem[] {
   if (!Array.isArray(items) || items.length === 0) {
@@ -85,7 +87,7 @@ export function checkItems(
   }
   const hasOwnId = items.some((item) => item?.id !== undefined);
   const ids = new Set<string>();
-  return Array.from(items, (item: AtomicItem, at) => {
+  return Array.from(items, (item: AtomicItem<Payload>, at) => {
     try {
       const checked = checkItem(channel, item, isSigned);
       // Without a unique id or eventId, two writers could send identical batches. Only one batch
@@ -109,7 +111,11 @@ export function checkItems(
   });
 }
 
-export function checkItem(channel: string, item: AtomicItem, isSigned: boolean): CheckedItem {
+export function checkItem(
+  channel: string,
+  item: AtomicItem<Payload>,
+  isSigned: boolean,
+): CheckedItem {
   if (describeType(item) !== 'an object')
     throw malformed(`${ITEM_SHAPES} This is ${describeType(item)}.`);
   checkOptions('An item', item, itemChecks);

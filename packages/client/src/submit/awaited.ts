@@ -11,6 +11,7 @@
  */
 
 import { onAbort } from '../call/signals.ts';
+import type { Payload } from '../payload-input.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import {
   type HasRoom,
@@ -24,13 +25,13 @@ import { checkSubmission, type Submission } from './transactions.ts';
 export type SubmittedList = readonly Submitted[] & AsyncIterableIterator<Submitted>;
 
 export class AwaitableSubmissions extends OrderedSubmissions implements PromiseLike<SubmittedList> {
-  readonly #list: readonly Submission[];
+  readonly #list: readonly Submission<Payload>[];
   #all: Promise<SubmittedList> | null = null;
 
   /** `input` iterates over `list`. */
   constructor(
-    list: readonly Submission[],
-    input: Submissions,
+    list: readonly Submission<Payload>[],
+    input: Submissions<Payload>,
     begin: StartSubmission,
     hasRoom: HasRoom,
   ) {

@@ -11,6 +11,7 @@
 
 import type { OpenCalls } from '../call/open-calls.ts';
 import { describeType, malformed } from '../checks.ts';
+import type { Payload } from '../payload-input.ts';
 import type { Outcome, Pending } from './pending.ts';
 import type { Submission } from './transactions.ts';
 
@@ -24,12 +25,17 @@ export interface Submitted {
 }
 
 /** The input of `submitMany`. It is read with backpressure, so it can be of any size. */
-export type Submissions = Iterable<Submission> | AsyncIterable<Submission>;
+export type Submissions<Payload = Uint8Array | string> =
+  | Iterable<Submission<Payload>>
+  | AsyncIterable<Submission<Payload>>;
 
 export type StartedSubmission = Pick<Pending, 'outcome' | 'bodyBytes'> & { readonly id: string };
 
 /** Starts a submission. Calls `settled` when the outcome arrives, unless it is already known. */
-export type StartSubmission = (submission: Submission, settled: () => void) => StartedSubmission;
+export type StartSubmission = (
+  submission: Submission<Payload>,
+  settled: () => void,
+) => StartedSubmission;
 
 /** Whether another submission may start, given the number and size of the open ones. */
 export type HasRoom = (open: number, openBytes: number) => boolean;
@@ -40,7 +46,9 @@ const CONSUMED_ITEMS_MAX = 4_000;
 type Step = IteratorResult<Submitted, unknown>;
 
 /** Returns the input's iterator. Rejects strings, which would be iterated by character. */
-function iteratorOf(submissions: Submissions): Iterator<Submission> | AsyncIterator<Submission> {
+function iteratorOf(
+  submissions: Submissions<Payload>,
+): Iterator<Submission<Payload>> | AsyncIterator<Submission<Payload>> {
   if (typeof submissions === 'object' && submissions !== null) {
     if (Symbol.asyncIterator in submissions) return submissions[Symbol.asyncIterator]();
     if (Symbol.iterator in submissions) return submissions[Symbol.iterator]();
@@ -51,7 +59,10 @@ function iteratorOf(submissions: Submissions): Iterator<Submission> | AsyncItera
 }
 
 /** Wraps the submissions so that none is read until `ready` is fulfilled. */
-export function readAfter(ready: Promise<unknown>, submissions: Submissions): Submissions {
+export function readAfter(
+  ready: Promise<unknown>,
+  submissions: Submissions<Payload>,
+): Submissions<Payload> {
   const input = iteratorOf(submissions);
   const next = () => input.next();
   let isReady = false;
@@ -63,13 +74,13 @@ export function readAfter(ready: Promise<unknown>, submissions: Submissions): Su
     next: () => (isReady ? next() : ready.then(next)),
     return: async () => (await input.return?.()) ?? { done: true, value: undefined },
   };
-  return { [Symbol.asyncIterator]: () => iterator } as AsyncIterable<Submission>;
+  return { [Symbol.asyncIterator]: () => iterator } as AsyncIterable<Submission<Payload>>;
 }
 
 export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   readonly #begin: StartSubmission;
   readonly #hasCapacity: HasRoom;
-  readonly #input: Iterator<Submission> | AsyncIterator<Submission>;
+  readonly #input: Iterator<Submission<Payload>> | AsyncIterator<Submission<Payload>>;
   readonly #settled = () => this.#serve();
   /** Submissions in input order. An item becomes null once its outcome is consumed. */
   #started: (StartedSubmission | null)[] = [];
@@ -89,7 +100,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   calls: OpenCalls | null = null;
 
   /** `hasRoom` is called before each submission is read. */
-  constructor(submissions: Submissions, begin: StartSubmission, hasRoom: HasRoom) {
+  constructor(submissions: Submissions<Payload>, begin: StartSubmission, hasRoom: HasRoom) {
     this.#begin = begin;
     this.#hasCapacity = hasRoom;
     this.#input = iteratorOf(submissions);
@@ -152,7 +163,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     this.#serve();
   }
 
-  async #readLater(result: Promise<IteratorResult<Submission>>): Promise<void> {
+  async #readLater(result: Promise<IteratorResult<Submission<Payload>>>): Promise<void> {
     try {
       this.#accept(await result);
     } catch (error) {
@@ -162,7 +173,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     this.#read();
   }
 
-  #accept(result: IteratorResult<Submission>): void {
+  #accept(result: IteratorResult<Submission<Payload>>): void {
     if (this.#ended) return;
     if (result.done === true) {
       this.#ended = true;

@@ -22,20 +22,24 @@ import type { Clock, Random } from '@cairn/platform/clock';
 import { cairnError, libraryAdvice, type Rejection, rejection } from '@cairn/transport';
 import { describeType, malformed, warnOnce, writeChecks } from '../checks.ts';
 import { findIntendedOption, rejectCondition, releasedItem } from '../compat/released-options.ts';
+import { bytesOf, conversionAdvice, isBinary, type Payload } from '../payload-input.ts';
 
 /** One transaction for `ChannelClient.submitMany`. */
-export interface Submission {
+export interface Submission<Payload = Uint8Array | string> {
   /** 1 to 64 printable ASCII characters, no spaces, not `config-...`. Defaults to a UUIDv7. */
   readonly id?: string | undefined;
   /** At least one byte. Strings are sent as UTF-8. Do not modify it until the outcome is known. */
-  readonly payload: Uint8Array | string;
+  readonly payload: Payload;
   /** The author and signature, if the transaction was signed elsewhere for this channel and id. */
   readonly authorship?: Authorship | undefined;
 }
 
+const EMPTY_MESSAGE = 'A payload needs at least one byte.';
+const EMPTY_BUFFER_MESSAGE = `${EMPTY_MESSAGE} A buffer is also empty after it has been transferred.`;
+
 export function transactionOf(
   channel: string,
-  submission: Submission,
+  submission: Submission<Payload>,
   freshId: () => TxId,
   isSigned = false,
 ): Transaction | Rejection {
@@ -50,10 +54,10 @@ export function transactionOf(
   }
   const transaction = {
     id: checkedId,
-    payload: typeof payload === 'string' ? utf8(payload) : asBytes(payload)!,
+    payload: typeof payload === 'string' ? utf8(payload) : bytesOf(payload),
   };
   if (transaction.payload.length === 0) {
-    const message = 'A payload needs at least one byte.';
+    const message = typeof payload === 'string' ? EMPTY_MESSAGE : EMPTY_BUFFER_MESSAGE;
     return rejection('EMPTY_TRANSACTION', { channel, id: checkedId, message });
   }
   const signatureBytes = isSigned || authorship != null ? AUTHORSHIP_BYTES : 0;
@@ -71,7 +75,7 @@ export function transactionOf(
  * Before 0.8, an item could have its own field named `authorship`. A value with a signature or a key
  * is never ignored, because the transaction would be committed unsigned.
  */
-function authorshipOf({ authorship }: Submission): Authorship | null {
+function authorshipOf({ authorship }: Submission<Payload>): Authorship | null {
   if (authorship == null) return null;
   if (authorship.signature !== undefined || asBytes(authorship.author) !== null) return authorship;
   warnOnce('The field authorship of a submission is ignored, unless it is { author, signature }.');
@@ -83,13 +87,13 @@ function authorshipOf({ authorship }: Submission): Authorship | null {
  * is invalid here, and a channel without a writer policy would store it forever.
  */
 function rejectForeignSignature({ id, payload }: Transaction, record: Partial<Transaction>): void {
-  const signed = asBytes(record.payload) ?? payload;
+  const signed = isBinary(record.payload) ? bytesOf(record.payload) : payload;
   if ((record.id ?? id) === id && equalBytes(signed, payload)) return;
   throw malformed(`The authorship given for ${id} is of a transaction with another id or payload.`);
 }
 
 /** Checks types at run time. A wrong type is an application bug, so this throws. */
-export function checkSubmission(submission: Submission): void {
+export function checkSubmission(submission: Submission<Payload>): void {
   const isObject = typeof submission === 'object' && submission !== null;
   if (!isObject || asBytes(submission) !== null) {
     throw malformed(
@@ -108,9 +112,9 @@ export function checkSubmission(submission: Submission): void {
   if (typeof payload === 'string' && /\p{Surrogate}/u.test(payload)) {
     throw malformed('The payload contains a lone surrogate, which cannot be encoded as UTF-8.');
   }
-  if (typeof payload === 'string' || asBytes(payload) !== null) return;
+  if (typeof payload === 'string' || isBinary(payload)) return;
   throw malformed(
-    `A payload must be a string or a Uint8Array, not ${describeType(payload)}. Use JSON.stringify to submit an object.`,
+    `A payload must be a string or bytes, not ${describeType(payload)}. ${conversionAdvice(payload)}`,
   );
 }
 
@@ -118,7 +122,7 @@ export function checkSubmission(submission: Submission): void {
 const harmlessFields = new Set(['id', 'payload', 'authorship']);
 const HARMLESS_FIELDS_MAX = 100;
 
-function rejectConditionalItem(submission: Submission): void {
+function rejectConditionalItem(submission: Submission<Payload>): void {
   for (const name in submission) {
     if (harmlessFields.has(name)) continue;
     rejectCondition('A submission', name, submission, ['id', 'payload'], releasedItem);
@@ -130,7 +134,7 @@ function rejectConditionalItem(submission: Submission): void {
 }
 
 /** Detects a misspelled `id` field. With a generated id, every retry would create a duplicate. */
-function rejectMisspelledId(submission: Submission): void {
+function rejectMisspelledId(submission: Submission<Payload>): void {
   for (const name in submission) {
     if (name === 'payload' || name === 'authorship') continue;
     if (Reflect.get(submission, name) === undefined) continue;

@@ -1,8 +1,10 @@
 /** The rules for key names, versions and events, which appends and atomic batches share. */
-import { asBytes, isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/ledger';
+
+import { isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/ledger';
 import { cairnError, isCount } from '@cairn/transport';
 import { createCheck, describeType, malformed } from '../checks.ts';
 import { jsonOf } from '../payload.ts';
+import { bytesOf, type Payload } from '../payload-input.ts';
 import { checkSubmission } from './transactions.ts';
 
 export const versionCheck = createCheck(
@@ -28,9 +30,9 @@ export const eventIdIn = (payload: Uint8Array): unknown =>
  * Without an event id, two writers that both withdraw 5 would send identical bytes, and both would
  * get a receipt for a single withdrawal.
  */
-export function requireEventId(payload: Uint8Array | string): string {
+export function requireEventId(payload: Payload): string {
   checkSubmission({ payload });
-  const bytes = asBytes(payload) ?? utf8(String(payload));
+  const bytes = typeof payload === 'string' ? utf8(payload) : bytesOf(payload);
   const eventId = eventIdIn(bytes);
   if (typeof eventId === 'string' && eventId !== '') return eventId;
   if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) {

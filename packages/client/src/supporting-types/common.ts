@@ -27,3 +27,4 @@ export type {
   Verifier,
   WriterPolicy,
 } from '@cairn/ledger';
+export type { Payload } from '../payload-input.ts';

@@ -1,4 +1,5 @@
 /** Verifies proofs and evidence offline, in Node.js or a browser, and serializes trusted states. */
+
 import {
   asBytes,
   type Contradiction,
@@ -34,6 +35,7 @@ import {
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import { cairnError } from '@cairn/transport/errors';
 import { rejectConditions } from '../compat/released-options.ts';
+import type { Payload } from '../payload-input.ts';
 import { requireTransactionBytes } from '../require-bytes.ts';
 import { unverified } from './fork-error.ts';
 import { readWriterLists } from './organization-files.ts';
@@ -69,7 +71,7 @@ export interface VerifyProofOptions {
    */
   readonly transaction?: {
     readonly id: string;
-    readonly payload: Uint8Array | string;
+    readonly payload: Payload;
     readonly author?: Uint8Array;
     readonly signature?: Uint8Array;
   };
@@ -149,8 +151,7 @@ function toLedgerTransaction({
   ...authorship
 }: NonNullable<VerifyProofOptions['transaction']>) {
   const bytes = typeof payload === 'string' ? utf8(payload) : payload;
-  requireTransactionBytes({ payload: bytes, ...authorship });
-  return { id: parseTxId(id), payload: bytes, ...authorship };
+  return requireTransactionBytes({ id: parseTxId(id), payload: bytes, ...authorship });
 }
 
 /** The contradiction that the evidence proves. */
