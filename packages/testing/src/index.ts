@@ -52,7 +52,8 @@ export interface TestLedger {
    * or as the code of its cause. Calls with `untilCommitted` and streams wait for the outage to end.
    *
    * `DISCONNECTED`, the default, simulates a NATS server that is down. `NO_ANSWER` simulates
-   * orderers that hang, and `NOT_AUTHENTICATED` a revoked login. A second call changes the cause.
+   * orderers that hang, `NO_LEADER` a lost quorum, and `NOT_AUTHENTICATED` a revoked login. A second
+   * call changes the cause.
    *
    * @example
    * ledger.startOutage();
@@ -60,7 +61,7 @@ export interface TestLedger {
    * ledger.endOutage();
    */
   startOutage(options?: {
-    readonly cause?: 'DISCONNECTED' | 'NO_ANSWER' | 'NOT_AUTHENTICATED' | undefined;
+    readonly cause?: 'DISCONNECTED' | 'NO_ANSWER' | 'NO_LEADER' | 'NOT_AUTHENTICATED' | undefined;
   }): void;
   /** Ends the outage, if there is one. Waiting calls and streams resume, and no block is lost. */
   endOutage(): void;

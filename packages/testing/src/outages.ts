@@ -4,8 +4,9 @@
  */
 import { createMemoryBroker, type MemoryDelivery } from './memory/broker.ts';
 import type { MemoryBus } from './memory/connection.ts';
+import { MissingLeader } from './missing-leader.ts';
 
-const CAUSES = ['DISCONNECTED', 'NO_ANSWER', 'NOT_AUTHENTICATED'] as const;
+const CAUSES = ['DISCONNECTED', 'NO_ANSWER', 'NO_LEADER', 'NOT_AUTHENTICATED'] as const;
 type Cause = (typeof CAUSES)[number];
 
 export class Outages {
@@ -15,6 +16,7 @@ export class Outages {
     },
   });
   readonly #clients = new Map<string, MemoryBus>();
+  readonly #missingLeader = new MissingLeader(this.broker);
   #cause: Cause | null = null;
 
   /** Connects a client, which is also subject to the current outage. */
@@ -23,6 +25,7 @@ export class Outages {
     const name = `Client${this.#clients.size + 1}`;
     const bus = this.broker.connect({ name });
     this.#clients.set(name, bus);
+    this.#missingLeader.intercept(bus);
     this.#apply(bus);
     return bus;
   }
@@ -42,6 +45,8 @@ export class Outages {
 
   #change(cause: Cause | null): void {
     this.#cause = cause;
+    if (cause === 'NO_LEADER') this.#missingLeader.start();
+    else this.#missingLeader.end();
     for (const bus of this.#clients.values()) this.#apply(bus);
   }
 
@@ -53,7 +58,8 @@ export class Outages {
 
   /** A client's pings still arrive, because NATS itself is up. */
   #isLost({ from, to }: MemoryDelivery): boolean {
-    if (this.#cause !== 'NO_ANSWER' || from === null) return false;
+    const isCutOff = this.#cause === 'NO_ANSWER' || this.#cause === 'NO_LEADER';
+    if (!isCutOff || from === null) return false;
     return this.#clients.has(from) !== this.#clients.has(to);
   }
 }

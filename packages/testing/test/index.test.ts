@@ -1,5 +1,6 @@
 import { CairnError, isReceipt, textOf } from '@cairn/client';
 import { verifyProof } from '@cairn/client/verification';
+import { until } from '@cairn/test/support/until';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { startTestLedger, type TestLedger } from '../src/index.ts';
 
@@ -118,6 +119,38 @@ test.each([undefined, 'NO_ANSWER'] as const)(
     expect(await later.lookup('c')).toBeNull();
   },
 );
+
+test('calls and streams report a missing leader, and resume after the outage', async () => {
+  const { channel } = ledger;
+  const reasons: unknown[] = [];
+  const blocks = channel.follow({
+    from: 'oldest',
+    onConnectionChange: (_, reason) => reasons.push(reason?.code),
+  });
+  await blocks.next();
+  await channel.submit('before');
+  await blocks.next();
+  ledger.startOutage({ cause: 'NO_LEADER' });
+  const waiting = Promise.all([blocks.next(), channel.submit('after', { untilCommitted: true })]);
+  // A call reports the cause only if its first attempt is made before its timeout.
+  const brief = { timeoutMs: 1_000 };
+  const calls = [channel, ledger.connect().channel('payments')].flatMap((each, at) => [
+    each.submit('fails', { id: 'lost', ...brief }),
+    each.submitAtomic([{ id: 'lost', payload: 'fails' }], brief),
+    each.key('key').append('{"eventId":"a"}', { after: at, ...brief }),
+    each.update({ id: 'update', keys: ['key'], ...brief }, () => ({ payload: 'fails' })),
+    each.height(brief),
+    each.lookup('lost', brief),
+  ]);
+  const causes = calls.map((call) => call.catch((error) => (error.cause ?? error).code));
+  expect(await Promise.all(causes)).toEqual(calls.map(() => 'NO_LEADER'));
+  await until('the stream reports the outage', () => reasons.includes('NO_LEADER'));
+  ledger.endOutage();
+  const [next] = await waiting;
+  expect(next.value?.transactions.map(textOf)).toEqual(['after']);
+  expect(await channel.lookup('lost')).toBeNull();
+  await blocks.return?.();
+});
 
 test('a stream reports a revoked login, and resumes after the outage', async () => {
   const reasons: unknown[] = [];
