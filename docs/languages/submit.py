@@ -28,14 +28,21 @@ import urllib.request
 class Rejected(Exception):
     """The request is invalid or not allowed, so repeating it does not help."""
 
-    def __init__(self, message, conflicts=()):
+    def __init__(self, message, conflicts=(), cause=None):
         super().__init__(message)
+        # The code of the underlying error, if the gateway reported one.
+        self.cause = cause
         # After BATCH_CONFLICT, these are the ids and versions that are already taken.
         self.conflicts = list(conflicts)
 
 
 class OutcomeUnknown(Exception):
     """The transaction may be committed. Submit it again later with the same id."""
+
+    def __init__(self, message, cause=None):
+        super().__init__(message if cause is None else f"{message} Cause: {cause}.")
+        # The last reason that the gateway reported, such as NO_LEADER or FROZEN, or None.
+        self.cause = cause
 
 
 class NoRedirects(urllib.request.HTTPRedirectHandler):
@@ -45,7 +52,15 @@ class NoRedirects(urllib.request.HTTPRedirectHandler):
         return None
 
 
-opener = urllib.request.build_opener(NoRedirects)
+class NoLocalProxy(urllib.request.ProxyHandler):
+    """urllib would send requests for this machine to HTTP_PROXY, which cannot deliver them."""
+
+    def proxy_open(self, request, *args):
+        host = urllib.parse.urlsplit(request.full_url).hostname or ""
+        return None if re.fullmatch(r"localhost|127(\.\d+){3}|::1", host) else super().proxy_open(request, *args)
+
+
+opener = urllib.request.build_opener(NoRedirects, NoLocalProxy)
 
 
 def is_local_mistake(error):
@@ -175,18 +190,22 @@ def post_until_decided(request, description, timeout_seconds):
     if token:
         request.add_header("Authorization", f"Bearer {token}")
     deadline = time.monotonic() + timeout_seconds
+    cause = None
     while True:
         reply = post(request)
         error = reply.get("error")
         if error is None:
             return reply
+        # A network failure has no code, and must not hide the reason of an earlier attempt.
+        code = error.get("code")
+        cause = error.get("cause") or (code if code != "OUTCOME_UNKNOWN" else None) or cause
         # A channel whose members are all down looks like a wrong name, so keep trying.
         if not error["retryable"] and error.get("cause") != "CHANNEL_NOT_FOUND":
             if error["code"] == "OUTCOME_UNKNOWN":
-                raise OutcomeUnknown(error["message"])
-            raise Rejected(f"{error['code']}: {error['message']}", error.get("conflicts", ()))
+                raise OutcomeUnknown(error["message"], cause)
+            raise Rejected(f"{error['code']}: {error['message']}", error.get("conflicts", ()), error.get("cause"))
         if time.monotonic() > deadline:
-            raise OutcomeUnknown(f"{error['message']} Submit {description} again later.")
+            raise OutcomeUnknown(f"{error['message']} Submit {description} again later.", cause)
         time.sleep(error.get("retryAfterMs", 500) / 1000 * random.uniform(1, 2))
 
 

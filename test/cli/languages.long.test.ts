@@ -190,6 +190,25 @@ except example["Rejected"] as error:
       await expect(submitOnce(url)).rejects.toThrow(expected);
     });
 
+    test('keeps the cause of an unknown outcome', async () => {
+      const error = { code: 'OUTCOME_UNKNOWN', cause: 'FROZEN', retryable: true, message: 'Wait.' };
+      const url = await startProxy((request, response) => {
+        const reply = JSON.stringify({ status: 504, error });
+        request.resume().on('end', () => response.writeHead(504).end(reply));
+      });
+      await expect(submitOnce(url)).rejects.toThrow(/OutcomeUnknown: Wait\..* Cause: FROZEN/);
+    }, 60_000);
+
+    test('reaches a local gateway although HTTP_PROXY is set', async () => {
+      const proxy = await startProxy((_, response) => response.writeHead(413).end());
+      const env = { ...process.env, http_proxy: proxy, no_proxy: '', NO_PROXY: '' };
+      const url = cluster.clusterJson().console!;
+      await expect(submitOnce(url, 'b""', env)).rejects.toThrow('EMPTY_TRANSACTION');
+      await expect(submitOnce('http://gateway.test', 'b""', env)).rejects.toThrow('HTTP 413');
+      const words = [exampleAt('follow.py'), url, 'Not-Valid!', ':memory:'];
+      await expect(run(PYTHON, words, { env })).rejects.toThrow(/BAD_|CHANNEL_/);
+    }, 60_000);
+
     test('does not accept a lookup as a receipt if the proxy follows a redirect', async () => {
       const url = await startProxy(async (request, response) => {
         const lookup = await fetch(`${cluster.clusterJson().console}${request.url}`);

@@ -1,4 +1,5 @@
 /** Runs docs/guides/audit-trail.md and its programs as written, and adds outages. */
+
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, vi } from 'vitest';
@@ -6,6 +7,7 @@ import { commandsIn } from '../cli/support.ts';
 import { environmentWithoutSettings } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { type GuardedProcess, startGuarded } from '../support/guarded-process.ts';
+import { freePorts } from '../support/ports.ts';
 import { findPostgres, type PostgresServer, startPostgres } from '../support/postgres-server.ts';
 import { until } from '../support/until.ts';
 import { checkout } from './checkout.ts';
@@ -18,6 +20,7 @@ const steps = [...page.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, text = '']) =>
 const RECORD_EVENT_4 = 'node app.js record acme event-4 2026-12-03T09:00Z user-9 login';
 const started: GuardedProcess[] = [];
 let logCount = 0;
+let healthPort: number;
 let directory: GuardedDirectory;
 let postgres: PostgresServer;
 let projection: GuardedProcess;
@@ -44,6 +47,7 @@ async function start(script: string): Promise<GuardedProcess> {
       PATH: `${findPostgres()}:${process.env.PATH}`,
       PGHOST: '127.0.0.1',
       PGPORT: `${postgres.port}`,
+      HEALTH_PORT: `${healthPort}`,
       PGUSER: 'cairn',
       PGDATABASE: 'postgres',
     },
@@ -80,11 +84,12 @@ const untilLogged = (program: GuardedProcess, text: string) =>
 
 async function readHealth(): Promise<string> {
   await untilLogged(projection, '/health');
-  const response = await fetch(/http:\S+health/.exec(projection.output())![0]);
+  const response = await fetch(`http://127.0.0.1:${healthPort}/health`);
   return `${response.status} ${await response.text()}`;
 }
 
 beforeAll(async () => {
+  healthPort = (await freePorts(1))[0]!;
   postgres = await startPostgres();
   directory = makeGuardedDirectory('cairn-trail-', { hasDetached: true });
   symlinkSync(join(checkout, 'node_modules'), pathOf('node_modules'));
@@ -127,6 +132,7 @@ step('events are projected', async () => {
   projection = await start(`exec ${nextStep('project')}`);
   await untilProjected('acme', 1);
   expect(await readHealth()).toBe('200 {}');
+  expect(await fail('node app.js project')).toContain('Set HEALTH_PORT to a free port');
 });
 
 step('the projection reports a lost database connection, and exits for a restart', async () => {

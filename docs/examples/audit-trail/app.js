@@ -1,4 +1,5 @@
 /** Stands in for your service. It uses the cluster in `.cairn`, and the database in the PG variables. */
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { CairnError, connect } from '@cairn/client';
@@ -53,9 +54,17 @@ async function runProjection(service) {
     response.writeHead(problems.size === 0 ? 200 : 503, { 'Content-Type': 'application/json' });
     response.end(JSON.stringify(Object.fromEntries(problems)));
   });
-  health.unref().listen(0, '127.0.0.1', () => {
-    console.log(`http://127.0.0.1:${health.address().port}/health`);
-  });
+  const { HEALTH_PORT: port = 8090 } = process.env;
+  try {
+    await once(health.unref().listen(Number(port), '127.0.0.1'), 'listening');
+  } catch (error) {
+    console.error(
+      `Cannot serve the health route: ${error.message}. Set HEALTH_PORT to a free port.`,
+    );
+    process.exitCode = 1;
+    return;
+  }
+  console.log(`http://127.0.0.1:${health.address().port}/health`);
   function report(tenant, error) {
     if (error) {
       problems.set(tenant, error.code);
