@@ -41,7 +41,7 @@ import type {
   Time,
   TreeOptions,
 } from './options.ts';
-import type { Payload } from './payload-input.ts';
+import type { PayloadInput } from './payload-input.ts';
 import type { ChannelPin } from './pin.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
@@ -188,7 +188,7 @@ export class ChannelClient {
    * @example
    * const { block } = await payments.submit('pay 5 to alice', { id: 'payment-17' });
    */
-  submit(payload: Payload, options: SubmitOptions = {}): Promise<Receipt> {
+  submit(payload: PayloadInput, options: SubmitOptions = {}): Promise<Receipt> {
     return this.#current.writer.submit(payload, options);
   }
 
@@ -216,7 +216,7 @@ export class ChannelClient {
    * ]);
    */
   submitAtomic(
-    items: readonly AtomicItem<Payload>[],
+    items: readonly AtomicItem<PayloadInput>[],
     options: AtomicOptions = {},
   ): Promise<AtomicReceipt[]> {
     return this.#track(this.#current.writer.submitAtomic(items, options));
@@ -243,7 +243,7 @@ export class ChannelClient {
    *   return sold < 100 ? { payload: `seat ${sold + 1}`, append: ['sale-17'] } : { payload: 'sold out' };
    * });
    */
-  update(options: UpdateOptions, decide: Decide<Payload>): Promise<UpdateReceipt> {
+  update(options: UpdateOptions, decide: Decide<PayloadInput>): Promise<UpdateReceipt> {
     return this.#track(this.#current.updates.update(options, decide));
   }
 
@@ -292,15 +292,15 @@ export class ChannelClient {
    * }
    */
   submitMany(
-    submissions: readonly Submission<Payload>[],
+    submissions: readonly Submission<PayloadInput>[],
     options?: SubmitManyOptions,
   ): AsyncIterableIterator<Submitted> & PromiseLike<SubmittedList>;
   submitMany(
-    submissions: Submissions<Payload>,
+    submissions: Submissions<PayloadInput>,
     options?: SubmitManyOptions,
   ): AsyncIterableIterator<Submitted>;
   submitMany(
-    submissions: Submissions<Payload>,
+    submissions: Submissions<PayloadInput>,
     options: SubmitManyOptions = {},
   ): AsyncIterableIterator<Submitted> {
     return this.#current.writer.submitMany(submissions, options);

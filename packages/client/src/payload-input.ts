@@ -8,12 +8,12 @@ import { asBytes } from '@cairn/ledger';
 // `Submission` and the other inputs take this type as a parameter. Its default is the narrower type
 // of 0.14, because applications also read the payloads of their own submissions.
 /** A string is sent as UTF-8, and a view as the bytes that it covers. */
-export type Payload = string | ArrayBufferView | ArrayBufferLike;
+export type PayloadInput = string | ArrayBufferView | ArrayBufferLike;
 
 /** Returns the name of a built-in type. Unlike `instanceof`, this works across realms. */
 const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
-export const isBinary = (value: unknown): value is Exclude<Payload, string> =>
+export const isBinary = (value: unknown): value is Exclude<PayloadInput, string> =>
   ArrayBuffer.isView(value) ||
   (typeof value === 'object' && /^(Shared)?ArrayBuffer$/.test(tagOf(value)));
 
@@ -21,7 +21,7 @@ export const isBinary = (value: unknown): value is Exclude<Payload, string> =>
  * Returns the bytes of a binary value. A `Uint8Array` is not copied, for speed. Other types are
  * copied, so that a later change or transfer of their buffer cannot affect a retry.
  */
-export function bytesOf(value: Exclude<Payload, string>): Uint8Array {
+export function bytesOf(value: Exclude<PayloadInput, string>): Uint8Array {
   if (value instanceof Uint8Array) return value;
   try {
     if (!ArrayBuffer.isView(value)) return new Uint8Array(value).slice();
@@ -35,7 +35,7 @@ export function bytesOf(value: Exclude<Payload, string>): Uint8Array {
 }
 
 /** Copies a binary payload, and returns any other value unchanged for the caller to check. */
-export function snapshotOf(payload: Payload): Payload {
+export function snapshotOf(payload: PayloadInput): PayloadInput {
   if (!isBinary(payload)) return payload;
   const bytes = bytesOf(payload);
   return bytes.length === 0 ? bytes : new Uint8Array(bytes);

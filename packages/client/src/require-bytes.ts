@@ -5,12 +5,12 @@
  */
 import type { Transaction } from '@cairn/ledger';
 import { cairnError } from '@cairn/transport/errors';
-import { bytesOf, isBinary, type Payload, readingAdvice } from './payload-input.ts';
+import { bytesOf, isBinary, type PayloadInput, readingAdvice } from './payload-input.ts';
 
 export function requireBytes(
   name: string,
   value: unknown,
-): asserts value is Exclude<Payload, string> {
+): asserts value is Exclude<PayloadInput, string> {
   if (isBinary(value)) return;
   const type = value === null ? 'null' : typeof value;
   const advice =
@@ -21,7 +21,7 @@ export function requireBytes(
 
 /** Checks and converts the payload, and the author and signature if the transaction has them. */
 export function requireTransactionBytes(
-  transaction: Omit<Transaction, 'payload'> & { readonly payload: Payload },
+  transaction: Omit<Transaction, 'payload'> & { readonly payload: PayloadInput },
 ): Transaction {
   const convert = (name: 'payload' | 'author' | 'signature'): Uint8Array => {
     const value = transaction[name];

@@ -1,7 +1,7 @@
 /** Passes every kind of payload through the real client and orderer. */
 import { Readable } from 'node:stream';
 import { runInNewContext } from 'node:vm';
-import { isReceipt, type Payload, type Submission, textOf } from '@cairn/client';
+import { isReceipt, type PayloadInput, type Submission, textOf } from '@cairn/client';
 import { verifyProof } from '@cairn/client/verification';
 import { afterEach, beforeEach, expect, expectTypeOf, test } from 'vitest';
 import { startTestLedger, type TestLedger } from '../src/index.ts';
@@ -27,7 +27,7 @@ test.each([
 ])('every call stores the bytes of %s from another realm', async (code) => {
   const { channel, genesis } = ledger;
   const padding = 'padded = new ArrayBuffer(32); new Uint8Array(padded).fill(1).set(bytes, 8);';
-  const payload: Payload = runInNewContext(padding + code, { bytes });
+  const payload: PayloadInput = runInNewContext(padding + code, { bytes });
   const [{ proof }, [many]] = await Promise.all([
     channel.submit(payload, { id: 'one', certified: true }),
     channel.submitMany([{ id: 'many', payload }]),

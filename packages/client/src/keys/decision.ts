@@ -10,7 +10,7 @@ import {
   writeChecks,
 } from '../checks.ts';
 import type { SubmitOptions } from '../options.ts';
-import { type Payload, snapshotOf } from '../payload-input.ts';
+import { type PayloadInput, snapshotOf } from '../payload-input.ts';
 import { type CheckedItem, checkItem } from '../submit/atomic.ts';
 import { checkKeyName } from '../submit/versions.ts';
 
@@ -42,14 +42,14 @@ export interface KeyVersion {
  * saw is still the newest. Without `append`, it rests on versions that were read during the call,
  * which are not a snapshot.
  */
-export interface Decision<Payload = Uint8Array | string> {
+export interface Decision<PayloadInput = Uint8Array | string> {
   /** The record of the decision, which is committed under the call's id even for a rejection. */
-  readonly payload: Payload;
+  readonly payload: PayloadInput;
   /**
    * The next version of every key, in the order of `keys`. To change no key, omit it or return
    * `[]`. To depend on a key without changing its value, append the same payload again.
    */
-  readonly append?: readonly Payload[] | undefined;
+  readonly append?: readonly PayloadInput[] | undefined;
 }
 
 /**
@@ -61,9 +61,9 @@ export interface Decision<Payload = Uint8Array | string> {
  * committed. Act only on the receipt. It runs in its caller's async context, so it can read an
  * `AsyncLocalStorage`.
  */
-export type Decide<Payload = Uint8Array | string> = (
+export type Decide<PayloadInput = Uint8Array | string> = (
   newest: (KeyVersion | null)[],
-) => Decision<Payload>;
+) => Decision<PayloadInput>;
 
 /** The result of `ChannelClient.update`. */
 export interface UpdateReceipt extends Receipt {
@@ -78,7 +78,7 @@ const decisionChecks = { payload: () => null, append: list };
 export function checkUpdate(
   channel: string,
   options: UpdateOptions,
-  decide: Decide<Payload>,
+  decide: Decide<PayloadInput>,
 ): void {
   checkOptions<UpdateOptions>('update', options, updateChecks);
   const { id, keys } = options;
@@ -105,7 +105,7 @@ export function checkUpdate(
  */
 export function decideItems(
   channel: string,
-  { id, keys, decide }: UpdateOptions & { readonly decide: Decide<Payload> },
+  { id, keys, decide }: UpdateOptions & { readonly decide: Decide<PayloadInput> },
   newest: ReadonlyMap<string, KeyVersion | null>,
   isSigned: boolean,
 ): CheckedItem[] {
@@ -120,7 +120,7 @@ export function decideItems(
       `decide must return { payload, append? } directly, not ${describeType(decision)}.`,
     );
   }
-  checkOptions<Decision<Payload>>('A decision', decision, decisionChecks);
+  checkOptions<Decision<PayloadInput>>('A decision', decision, decisionChecks);
   const { payload, append = [] } = decision;
   // A leader checks only the keys that a batch writes, so any other key could have changed.
   if (append.length > 0 && append.length !== keys.length) {

@@ -23,7 +23,7 @@ import {
   writeChecks,
 } from '../checks.ts';
 import type { ReadOptions, SubmitOptions, Time } from '../options.ts';
-import { bytesOf, isBinary, type Payload } from '../payload-input.ts';
+import { bytesOf, isBinary, type PayloadInput } from '../payload-input.ts';
 import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import type { RequestPorts } from '../retry/retry.ts';
@@ -116,12 +116,12 @@ export class ChannelKey {
    * @example
    * await account.append('{"eventId":"payment-17","amount":-5}', { after: 11 });
    */
-  append(payload: Payload, options: AppendOptions): Promise<KeyReceipt> {
+  append(payload: PayloadInput, options: AppendOptions): Promise<KeyReceipt> {
     const converted = isBinary(payload) ? bytesOf(payload) : payload;
     return this.#ports.calls.track(this.#append(converted, options));
   }
 
-  async #append(payload: Payload, options: AppendOptions): Promise<KeyReceipt> {
+  async #append(payload: PayloadInput, options: AppendOptions): Promise<KeyReceipt> {
     if (Object(options).id !== undefined) throw malformed(ID_GIVEN_MESSAGE);
     // An application's command object may repeat the name of this key, which is harmless.
     const isOwnKey = Object(options).key === this.name;

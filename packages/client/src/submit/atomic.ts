@@ -16,22 +16,22 @@ import {
 } from '@cairn/transport';
 import { type Checks, checkOptions, describeType, malformed, submitChecks } from '../checks.ts';
 import type { AtomicOptions } from '../options.ts';
-import type { Payload } from '../payload-input.ts';
+import type { PayloadInput } from '../payload-input.ts';
 import { bodyBytesOf } from './pending.ts';
 import type { FrameLimits } from './request.ts';
 import { withBlockTime } from './timed-receipt.ts';
 import { isTransaction, transactionOf } from './transactions.ts';
 import { checkKeyName, requireEventId, versionCheck } from './versions.ts';
 
-interface ItemContent<Payload> {
+interface ItemContent<PayloadInput> {
   /** At least one byte. Strings are sent as UTF-8. */
-  readonly payload: Payload;
+  readonly payload: PayloadInput;
   /** The author and signature, if this item was signed elsewhere for this channel and id. */
   readonly authorship?: Authorship | undefined;
 }
 
 /** A transaction with an id that the application chose, such as a payment id. */
-export interface IdItem<Payload = Uint8Array | string> extends ItemContent<Payload> {
+export interface IdItem<PayloadInput = Uint8Array | string> extends ItemContent<PayloadInput> {
   /** Of all batches that contain this id, at most one is committed. */
   readonly id: string;
   readonly key?: undefined;
@@ -39,7 +39,7 @@ export interface IdItem<Payload = Uint8Array | string> extends ItemContent<Paylo
 }
 
 /** The next version of a key, provided that its newest version is `after` (0 for a new key). */
-export interface KeyItem<Payload = Uint8Array | string> extends ItemContent<Payload> {
+export interface KeyItem<PayloadInput = Uint8Array | string> extends ItemContent<PayloadInput> {
   readonly key: string;
   /** The version that this item follows. To append twice to one key, use consecutive values. */
   readonly after: number;
@@ -47,7 +47,7 @@ export interface KeyItem<Payload = Uint8Array | string> extends ItemContent<Payl
 }
 
 /** One transaction of an atomic batch. */
-export type AtomicItem<Payload = Uint8Array | string> = IdItem<Payload> | KeyItem<Payload>;
+export type AtomicItem<PayloadInput = Uint8Array | string> = IdItem<PayloadInput> | KeyItem<PayloadInput>;
 
 /** The receipt for one item of an atomic batch. */
 export interface AtomicReceipt extends Receipt {
@@ -78,7 +78,7 @@ const itemChecks = {
 /** Throws the error of the first invalid item. `isSigned` is true if the call has an author. */
 export function checkItems(
   channel: string,
-  items: readonly AtomicItem<Payload>[],
+  items: readonly AtomicItem<PayloadInput>[],
   isSigned: boolean,
 ): CheckedItem[] {
   if (!Array.isArray(items) || items.length === 0) {
@@ -87,7 +87,7 @@ export function checkItems(
   }
   const hasOwnId = items.some((item) => item?.id !== undefined);
   const ids = new Set<string>();
-  return Array.from(items, (item: AtomicItem<Payload>, at) => {
+  return Array.from(items, (item: AtomicItem<PayloadInput>, at) => {
     try {
       const checked = checkItem(channel, item, isSigned);
       // Without a unique id or eventId, two writers could send identical batches. Only one batch
@@ -113,7 +113,7 @@ export function checkItems(
 
 export function checkItem(
   channel: string,
-  item: AtomicItem<Payload>,
+  item: AtomicItem<PayloadInput>,
   isSigned: boolean,
 ): CheckedItem {
   if (describeType(item) !== 'an object')

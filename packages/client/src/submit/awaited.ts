@@ -11,7 +11,7 @@
  */
 
 import { onAbort } from '../call/signals.ts';
-import type { Payload } from '../payload-input.ts';
+import type { PayloadInput } from '../payload-input.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import {
   type HasRoom,
@@ -25,13 +25,13 @@ import { checkSubmission, type Submission } from './transactions.ts';
 export type SubmittedList = readonly Submitted[] & AsyncIterableIterator<Submitted>;
 
 export class AwaitableSubmissions extends OrderedSubmissions implements PromiseLike<SubmittedList> {
-  readonly #list: readonly Submission<Payload>[];
+  readonly #list: readonly Submission<PayloadInput>[];
   #all: Promise<SubmittedList> | null = null;
 
   /** `input` iterates over `list`. */
   constructor(
-    list: readonly Submission<Payload>[],
-    input: Submissions<Payload>,
+    list: readonly Submission<PayloadInput>[],
+    input: Submissions<PayloadInput>,
     begin: StartSubmission,
     hasRoom: HasRoom,
   ) {

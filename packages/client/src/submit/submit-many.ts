@@ -11,7 +11,7 @@
 
 import type { OpenCalls } from '../call/open-calls.ts';
 import { describeType, malformed } from '../checks.ts';
-import type { Payload } from '../payload-input.ts';
+import type { PayloadInput } from '../payload-input.ts';
 import type { Outcome, Pending } from './pending.ts';
 import type { Submission } from './transactions.ts';
 
@@ -25,15 +25,15 @@ export interface Submitted {
 }
 
 /** The input of `submitMany`. It is read with backpressure, so it can be of any size. */
-export type Submissions<Payload = Uint8Array | string> =
-  | Iterable<Submission<Payload>>
-  | AsyncIterable<Submission<Payload>>;
+export type Submissions<PayloadInput = Uint8Array | string> =
+  | Iterable<Submission<PayloadInput>>
+  | AsyncIterable<Submission<PayloadInput>>;
 
 export type StartedSubmission = Pick<Pending, 'outcome' | 'bodyBytes'> & { readonly id: string };
 
 /** Starts a submission. Calls `settled` when the outcome arrives, unless it is already known. */
 export type StartSubmission = (
-  submission: Submission<Payload>,
+  submission: Submission<PayloadInput>,
   settled: () => void,
 ) => StartedSubmission;
 
@@ -47,8 +47,8 @@ type Step = IteratorResult<Submitted, unknown>;
 
 /** Returns the input's iterator. Rejects strings, which would be iterated by character. */
 function iteratorOf(
-  submissions: Submissions<Payload>,
-): Iterator<Submission<Payload>> | AsyncIterator<Submission<Payload>> {
+  submissions: Submissions<PayloadInput>,
+): Iterator<Submission<PayloadInput>> | AsyncIterator<Submission<PayloadInput>> {
   if (typeof submissions === 'object' && submissions !== null) {
     if (Symbol.asyncIterator in submissions) return submissions[Symbol.asyncIterator]();
     if (Symbol.iterator in submissions) return submissions[Symbol.iterator]();
@@ -61,8 +61,8 @@ function iteratorOf(
 /** Wraps the submissions so that none is read until `ready` is fulfilled. */
 export function readAfter(
   ready: Promise<unknown>,
-  submissions: Submissions<Payload>,
-): Submissions<Payload> {
+  submissions: Submissions<PayloadInput>,
+): Submissions<PayloadInput> {
   const input = iteratorOf(submissions);
   const next = () => input.next();
   let isReady = false;
@@ -74,13 +74,13 @@ export function readAfter(
     next: () => (isReady ? next() : ready.then(next)),
     return: async () => (await input.return?.()) ?? { done: true, value: undefined },
   };
-  return { [Symbol.asyncIterator]: () => iterator } as AsyncIterable<Submission<Payload>>;
+  return { [Symbol.asyncIterator]: () => iterator } as AsyncIterable<Submission<PayloadInput>>;
 }
 
 export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   readonly #begin: StartSubmission;
   readonly #hasCapacity: HasRoom;
-  readonly #input: Iterator<Submission<Payload>> | AsyncIterator<Submission<Payload>>;
+  readonly #input: Iterator<Submission<PayloadInput>> | AsyncIterator<Submission<PayloadInput>>;
   readonly #settled = () => this.#serve();
   /** Submissions in input order. An item becomes null once its outcome is consumed. */
   #started: (StartedSubmission | null)[] = [];
@@ -100,7 +100,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   calls: OpenCalls | null = null;
 
   /** `hasRoom` is called before each submission is read. */
-  constructor(submissions: Submissions<Payload>, begin: StartSubmission, hasRoom: HasRoom) {
+  constructor(submissions: Submissions<PayloadInput>, begin: StartSubmission, hasRoom: HasRoom) {
     this.#begin = begin;
     this.#hasCapacity = hasRoom;
     this.#input = iteratorOf(submissions);
@@ -163,7 +163,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     this.#serve();
   }
 
-  async #readLater(result: Promise<IteratorResult<Submission<Payload>>>): Promise<void> {
+  async #readLater(result: Promise<IteratorResult<Submission<PayloadInput>>>): Promise<void> {
     try {
       this.#accept(await result);
     } catch (error) {
@@ -173,7 +173,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     this.#read();
   }
 
-  #accept(result: IteratorResult<Submission<Payload>>): void {
+  #accept(result: IteratorResult<Submission<PayloadInput>>): void {
     if (this.#ended) return;
     if (result.done === true) {
       this.#ended = true;

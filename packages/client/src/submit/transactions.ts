@@ -22,14 +22,14 @@ import type { Clock, Random } from '@cairn/platform/clock';
 import { cairnError, libraryAdvice, type Rejection, rejection } from '@cairn/transport';
 import { describeType, malformed, warnOnce, writeChecks } from '../checks.ts';
 import { findIntendedOption, rejectCondition, releasedItem } from '../compat/released-options.ts';
-import { bytesOf, conversionAdvice, isBinary, type Payload } from '../payload-input.ts';
+import { bytesOf, conversionAdvice, isBinary, type PayloadInput } from '../payload-input.ts';
 
 /** One transaction for `ChannelClient.submitMany`. */
-export interface Submission<Payload = Uint8Array | string> {
+export interface Submission<PayloadInput = Uint8Array | string> {
   /** 1 to 64 printable ASCII characters, no spaces, not `config-...`. Defaults to a UUIDv7. */
   readonly id?: string | undefined;
   /** At least one byte. Strings are sent as UTF-8. Do not modify it until the outcome is known. */
-  readonly payload: Payload;
+  readonly payload: PayloadInput;
   /** The author and signature, if the transaction was signed elsewhere for this channel and id. */
   readonly authorship?: Authorship | undefined;
 }
@@ -39,7 +39,7 @@ const EMPTY_BUFFER_MESSAGE = `${EMPTY_MESSAGE} A buffer is also empty after it h
 
 export function transactionOf(
   channel: string,
-  submission: Submission<Payload>,
+  submission: Submission<PayloadInput>,
   freshId: () => TxId,
   isSigned = false,
 ): Transaction | Rejection {
@@ -75,7 +75,7 @@ export function transactionOf(
  * Before 0.8, an item could have its own field named `authorship`. A value with a signature or a key
  * is never ignored, because the transaction would be committed unsigned.
  */
-function authorshipOf({ authorship }: Submission<Payload>): Authorship | null {
+function authorshipOf({ authorship }: Submission<PayloadInput>): Authorship | null {
   if (authorship == null) return null;
   if (authorship.signature !== undefined || asBytes(authorship.author) !== null) return authorship;
   warnOnce('The field authorship of a submission is ignored, unless it is { author, signature }.');
@@ -93,7 +93,7 @@ function rejectForeignSignature({ id, payload }: Transaction, record: Partial<Tr
 }
 
 /** Checks types at run time. A wrong type is an application bug, so this throws. */
-export function checkSubmission(submission: Submission<Payload>): void {
+export function checkSubmission(submission: Submission<PayloadInput>): void {
   const isObject = typeof submission === 'object' && submission !== null;
   if (!isObject || asBytes(submission) !== null) {
     throw malformed(
@@ -122,7 +122,7 @@ export function checkSubmission(submission: Submission<Payload>): void {
 const harmlessFields = new Set(['id', 'payload', 'authorship']);
 const HARMLESS_FIELDS_MAX = 100;
 
-function rejectConditionalItem(submission: Submission<Payload>): void {
+function rejectConditionalItem(submission: Submission<PayloadInput>): void {
   for (const name in submission) {
     if (harmlessFields.has(name)) continue;
     rejectCondition('A submission', name, submission, ['id', 'payload'], releasedItem);
@@ -134,7 +134,7 @@ function rejectConditionalItem(submission: Submission<Payload>): void {
 }
 
 /** Detects a misspelled `id` field. With a generated id, every retry would create a duplicate. */
-function rejectMisspelledId(submission: Submission<Payload>): void {
+function rejectMisspelledId(submission: Submission<PayloadInput>): void {
   for (const name in submission) {
     if (name === 'payload' || name === 'authorship') continue;
     if (Reflect.get(submission, name) === undefined) continue;

@@ -4,7 +4,7 @@ import { isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/ledger';
 import { cairnError, isCount } from '@cairn/transport';
 import { createCheck, describeType, malformed } from '../checks.ts';
 import { jsonOf } from '../payload.ts';
-import { bytesOf, type Payload } from '../payload-input.ts';
+import { bytesOf, type PayloadInput } from '../payload-input.ts';
 import { checkSubmission } from './transactions.ts';
 
 export const versionCheck = createCheck(
@@ -30,7 +30,7 @@ export const eventIdIn = (payload: Uint8Array): unknown =>
  * Without an event id, two writers that both withdraw 5 would send identical bytes, and both would
  * get a receipt for a single withdrawal.
  */
-export function requireEventId(payload: Payload): string {
+export function requireEventId(payload: PayloadInput): string {
   checkSubmission({ payload });
   const bytes = typeof payload === 'string' ? utf8(payload) : bytesOf(payload);
   const eventId = eventIdIn(bytes);

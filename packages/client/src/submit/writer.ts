@@ -20,7 +20,7 @@ import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } fro
 import { OpenLimit } from '../flow-control/open-limit.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
-import type { Payload } from '../payload-input.ts';
+import type { PayloadInput } from '../payload-input.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import {
@@ -100,7 +100,7 @@ export class ChannelWriter {
 
   /** Pass null for `calls` if the submission is a step of a call that is already counted. */
   async submit(
-    payload: Payload,
+    payload: PayloadInput,
     options: SubmitOptions & { readonly [LINGER]?: boolean },
     calls: RequestPorts['calls'] | null = this.#ports.calls,
   ): Promise<Receipt> {
@@ -150,7 +150,7 @@ export class ChannelWriter {
   }
 
   async submitAtomic(
-    items: readonly AtomicItem<Payload>[],
+    items: readonly AtomicItem<PayloadInput>[],
     options: AtomicOptions,
   ): Promise<AtomicReceipt[]> {
     checkOptions('submitAtomic', options, atomicChecks);
@@ -226,7 +226,7 @@ export class ChannelWriter {
   }
 
   submitMany(
-    submissions: Submissions<Payload>,
+    submissions: Submissions<PayloadInput>,
     options: SubmitManyOptions & { readonly [ONE_DEADLINE]?: boolean },
   ): AsyncIterableIterator<Submitted> {
     checkOptions<SubmitManyOptions>('submitMany', options, submitManyChecks);
@@ -262,7 +262,7 @@ export class ChannelWriter {
         reporter.end(outcome);
       });
     };
-    const begin = (submission: Submission<Payload>, settled: () => void): StartedSubmission => {
+    const begin = (submission: Submission<PayloadInput>, settled: () => void): StartedSubmission => {
       const plain = transactionOf(channel, submission, freshId, author !== null);
       if (!isTransaction(plain)) return { id: plain.id ?? '', bodyBytes: 0, outcome: plain };
       const isReady = author === null || plain.signature !== undefined;
@@ -384,11 +384,11 @@ function limitsOf(call: string, options: SubmitOptions): ReadOptions {
   return { timeoutMs: Number.POSITIVE_INFINITY, signal: options.signal };
 }
 
-const isList = (submissions: Submissions<Payload>): submissions is readonly Submission<Payload>[] =>
+const isList = (submissions: Submissions<PayloadInput>): submissions is readonly Submission<PayloadInput>[] =>
   Array.isArray(submissions);
 
 /** Only an array can be searched for ids without consuming it. Its items are not validated yet. */
-const stateOfUnread = (submissions: Submissions<Payload>): SubmissionState => ({
+const stateOfUnread = (submissions: Submissions<PayloadInput>): SubmissionState => ({
   id: undefined,
   hasNewId: isList(submissions) && submissions.every((each) => each?.id === undefined),
 });

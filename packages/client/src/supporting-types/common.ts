@@ -27,4 +27,4 @@ export type {
   Verifier,
   WriterPolicy,
 } from '@cairn/ledger';
-export type { Payload } from '../payload-input.ts';
+export type { PayloadInput } from '../payload-input.ts';

@@ -35,7 +35,7 @@ import {
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import { cairnError } from '@cairn/transport/errors';
 import { rejectConditions } from '../compat/released-options.ts';
-import type { Payload } from '../payload-input.ts';
+import type { PayloadInput } from '../payload-input.ts';
 import { requireTransactionBytes } from '../require-bytes.ts';
 import { unverified } from './fork-error.ts';
 import { readWriterLists } from './organization-files.ts';
@@ -71,7 +71,7 @@ export interface VerifyProofOptions {
    */
   readonly transaction?: {
     readonly id: string;
-    readonly payload: Payload;
+    readonly payload: PayloadInput;
     readonly author?: Uint8Array;
     readonly signature?: Uint8Array;
   };
