@@ -6,7 +6,7 @@
 import { localClusterDirectory } from '@cairn/client/internal';
 import { ForkError } from '@cairn/client/verification';
 import { clusterDirectoryAt, readClusterFile } from '@cairn/cluster';
-import { exitCodes, variableIn } from '@cairn/platform';
+import { exitCodes, makeLoopbackReachable, variableIn } from '@cairn/platform';
 import { CommandError, describeFailure, saveToTempFile, unlessInterrupted } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
 import { cheatText } from './commands/cheat.ts';
@@ -18,7 +18,6 @@ import { expandShellWord } from './framework/completion.ts';
 import { adviseOnError, type ClusterChoice } from './framework/deployment.ts';
 import { Effects, Interruption } from './framework/effects.ts';
 import { withTypedCommands } from './framework/typed-commands.ts';
-import { bypassProxyForLoopback } from './proxy-variables.ts';
 import { processTerminal, type Terminal, warningLine, withoutColor } from './terminal/terminal.ts';
 import { describeUnknownVariables } from './unknown-variables.ts';
 
@@ -134,7 +133,7 @@ const INTERRUPTED_FLUSH_MS = 1_000;
 
 /** Runs a command line, by default this process's arguments, and exits. */
 export async function main(words: readonly string[] = process.argv.slice(2)): Promise<void> {
-  bypassProxyForLoopback(process.env);
+  makeLoopbackReachable();
   const controller = new AbortController();
   const terminal = processTerminal();
   process.once('SIGINT', () => controller.abort());

@@ -47,7 +47,9 @@ export interface KeyItem<PayloadInput = Uint8Array | string> extends ItemContent
 }
 
 /** One transaction of an atomic batch. */
-export type AtomicItem<PayloadInput = Uint8Array | string> = IdItem<PayloadInput> | KeyItem<PayloadInput>;
+export type AtomicItem<PayloadInput = Uint8Array | string> =
+  | IdItem<PayloadInput>
+  | KeyItem<PayloadInput>;
 
 /** The receipt for one item of an atomic batch. */
 export interface AtomicReceipt extends Receipt {

@@ -262,7 +262,10 @@ export class ChannelWriter {
         reporter.end(outcome);
       });
     };
-    const begin = (submission: Submission<PayloadInput>, settled: () => void): StartedSubmission => {
+    const begin = (
+      submission: Submission<PayloadInput>,
+      settled: () => void,
+    ): StartedSubmission => {
       const plain = transactionOf(channel, submission, freshId, author !== null);
       if (!isTransaction(plain)) return { id: plain.id ?? '', bodyBytes: 0, outcome: plain };
       const isReady = author === null || plain.signature !== undefined;
@@ -384,8 +387,9 @@ function limitsOf(call: string, options: SubmitOptions): ReadOptions {
   return { timeoutMs: Number.POSITIVE_INFINITY, signal: options.signal };
 }
 
-const isList = (submissions: Submissions<PayloadInput>): submissions is readonly Submission<PayloadInput>[] =>
-  Array.isArray(submissions);
+const isList = (
+  submissions: Submissions<PayloadInput>,
+): submissions is readonly Submission<PayloadInput>[] => Array.isArray(submissions);
 
 /** Only an array can be searched for ids without consuming it. Its items are not validated yet. */
 const stateOfUnread = (submissions: Submissions<PayloadInput>): SubmissionState => ({
