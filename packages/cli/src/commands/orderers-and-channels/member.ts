@@ -8,6 +8,7 @@ import {
   deleteCopies,
   describeGaps,
   findUnknownOrderers,
+  hasMachines,
   type MemberChange,
   pendingMembershipSteps,
   planLeave,
@@ -98,7 +99,7 @@ function parseChange({ action, orderers = [], by = [] }: Input): MemberChange {
 function describeReplacedFork(
   { orderer, forkedAt, abandonedBlocks, evidence }: ReplacedFork,
   { isPreview, settings: { channel } }: SentChange,
-  { input, terminal }: MemberSession,
+  { input, terminal, clusterDir }: MemberSession,
 ): string[] {
   const isDone = !isPreview && !input.detach;
   const outcome = isPreview ? 'would rejoin' : isDone ? 'has rejoined' : 'is rejoining';
@@ -114,7 +115,10 @@ function describeReplacedFork(
   if (isPreview) return [heading, saved];
   const path = evidence === null ? 'DATA_DIRECTORY/evidence' : quoteForShell(evidence);
   const command = typedCommand(terminal, `cairn fetch --abandoned ${path} -c ${channel}`);
-  const how = `  To read their transactions, run this command${evidence === null ? ' on its machine' : ''}:`;
+  const usual = hasMachines(clusterDir)
+    ? `, where DATA_DIRECTORY is usually /var/lib/cairn/${orderer}`
+    : '';
+  const how = `  To read their transactions, run this command${evidence === null ? ` on its machine${usual}` : ''}:`;
   return [heading, saved, how, `    ${command}`];
 }
 
@@ -127,10 +131,12 @@ function changeResult(sent: SentChange, session: MemberSession): Result {
   const pending = isUnchanged && !hasWaited ? pendingMembershipSteps(config, affected) : [];
   for (const step of pending) session.observer.onProgress(step);
   const members = settings.members.map(({ name, role }) => ({ name, role }));
-  const verb = isUnchanged ? 'are already' : receipt === null ? 'would be' : 'are';
+  const { replaced = [] } = sent;
+  // A rejoin changes no setting, but "already" would suggest that the command did nothing.
+  const unchanged = replaced.length === 0 ? 'are already' : 'are';
+  const verb = isUnchanged ? unchanged : receipt === null ? 'would be' : 'are';
   const done = `${tick} The members of ${channel} ${verb} ${members.map(({ name }) => name).join(', ')}.`;
   const { dryRun } = session.input;
-  const { replaced = [] } = sent;
   const json = {
     channel,
     ...receipt,

@@ -3,6 +3,7 @@
  * file holds the canonical bytes of one or more blocks, back to back.
  */
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   type Block,
@@ -74,8 +75,11 @@ export function printAbandoned(
 ): Result {
   const files = listFiles(directory, channel);
   if (files.length === 0) {
+    const fault = existsSync(directory)
+      ? `has no abandoned blocks of ${channel}`
+      : 'does not exist, or you may not read it';
     throw notFound(
-      `${directory} has no abandoned blocks of ${channel}. Specify the directory "evidence" in an orderer's data directory.`,
+      `${directory} ${fault}. Specify the directory "evidence" in an orderer's data directory.`,
     );
   }
   // An orderer that was interrupted can save a block in two files.
@@ -91,7 +95,7 @@ export function printAbandoned(
   if (faults.length > 0) throw verificationFailed(summarizeErrors(faults));
   return {
     notes: [
-      `Read ${formatCount(printed.size, 'abandoned block')} of ${channel}. Signatures were not verified. Resubmit the transactions that you need with their original ids. Add --json to get their exact bytes.`,
+      `Read ${formatCount(printed.size, 'abandoned block')} of ${channel}. Signatures were not verified. Resubmit the transactions that you need with their original ids. ${json ? 'Decode each payload from base64 first, because an id cannot be reused with other bytes.' : 'Add --json to get their exact bytes, in base64.'}`,
     ],
   };
 }
