@@ -1,10 +1,8 @@
 /** The state of one `update` call, which it keeps when it moves to another batch. */
-
 import type { Signer } from '@cairn/ledger';
 import type { CairnError } from '@cairn/transport';
 import type { Deadline } from '../call/deadline.ts';
 import type { QueueEntry } from '../flow-control/call-queue.ts';
-import type { PayloadInput } from '../payload-input.ts';
 import type { Decide, KeyVersion, UpdateReceipt } from './decision.ts';
 
 /** A read of a key's newest version. The calls of a batch share it. */
@@ -21,7 +19,7 @@ export interface UpdateCall {
   /** The names of the id and the keys, which only one batch may hold at a time. */
   readonly locks: readonly string[];
   readonly startMs: number;
-  readonly decide: Decide<PayloadInput>;
+  readonly decide: Decide;
   readonly author: Signer | undefined;
   readonly deadline: Deadline;
   readonly resolve: (receipt: UpdateReceipt) => void;

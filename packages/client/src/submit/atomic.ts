@@ -4,7 +4,6 @@
  * The submitter handles a batch as a single submission under the id of its first item. The code
  * that splits frames and retries individual submissions therefore cannot separate the items.
  */
-
 import { AUTHORSHIP_BYTES, type Authorship, type Transaction, versionId } from '@cairn/ledger';
 import {
   CairnError,
@@ -16,22 +15,21 @@ import {
 } from '@cairn/transport';
 import { type Checks, checkOptions, describeType, malformed, submitChecks } from '../checks.ts';
 import type { AtomicOptions } from '../options.ts';
-import type { PayloadInput } from '../payload-input.ts';
 import { bodyBytesOf } from './pending.ts';
 import type { FrameLimits } from './request.ts';
 import { withBlockTime } from './timed-receipt.ts';
 import { isTransaction, transactionOf } from './transactions.ts';
 import { checkKeyName, requireEventId, versionCheck } from './versions.ts';
 
-interface ItemContent<PayloadInput> {
+interface ItemContent {
   /** At least one byte. Strings are sent as UTF-8. */
-  readonly payload: PayloadInput;
+  readonly payload: Uint8Array | string;
   /** The author and signature, if this item was signed elsewhere for this channel and id. */
   readonly authorship?: Authorship | undefined;
 }
 
 /** A transaction with an id that the application chose, such as a payment id. */
-export interface IdItem<PayloadInput = Uint8Array | string> extends ItemContent<PayloadInput> {
+export interface IdItem extends ItemContent {
   /** Of all batches that contain this id, at most one is committed. */
   readonly id: string;
   readonly key?: undefined;
@@ -39,7 +37,7 @@ export interface IdItem<PayloadInput = Uint8Array | string> extends ItemContent<
 }
 
 /** The next version of a key, provided that its newest version is `after` (0 for a new key). */
-export interface KeyItem<PayloadInput = Uint8Array | string> extends ItemContent<PayloadInput> {
+export interface KeyItem extends ItemContent {
   readonly key: string;
   /** The version that this item follows. To append twice to one key, use consecutive values. */
   readonly after: number;
@@ -47,9 +45,7 @@ export interface KeyItem<PayloadInput = Uint8Array | string> extends ItemContent
 }
 
 /** One transaction of an atomic batch. */
-export type AtomicItem<PayloadInput = Uint8Array | string> =
-  | IdItem<PayloadInput>
-  | KeyItem<PayloadInput>;
+export type AtomicItem = IdItem | KeyItem;
 
 /** The receipt for one item of an atomic batch. */
 export interface AtomicReceipt extends Receipt {
@@ -80,7 +76,7 @@ const itemChecks = {
 /** Throws the error of the first invalid item. `isSigned` is true if the call has an author. */
 export function checkItems(
   channel: string,
-  items: readonly AtomicItem<PayloadInput>[],
+  items: readonly AtomicItem[],
   isSigned: boolean,
 ): CheckedItem[] {
   if (!Array.isArray(items) || items.length === 0) {
@@ -89,7 +85,7 @@ export function checkItems(
   }
   const hasOwnId = items.some((item) => item?.id !== undefined);
   const ids = new Set<string>();
-  return Array.from(items, (item: AtomicItem<PayloadInput>, at) => {
+  return Array.from(items, (item: AtomicItem, at) => {
     try {
       const checked = checkItem(channel, item, isSigned);
       // Without a unique id or eventId, two writers could send identical batches. Only one batch
@@ -113,11 +109,7 @@ export function checkItems(
   });
 }
 
-export function checkItem(
-  channel: string,
-  item: AtomicItem<PayloadInput>,
-  isSigned: boolean,
-): CheckedItem {
+export function checkItem(channel: string, item: AtomicItem, isSigned: boolean): CheckedItem {
   if (describeType(item) !== 'an object')
     throw malformed(`${ITEM_SHAPES} This is ${describeType(item)}.`);
   checkOptions('An item', item, itemChecks);

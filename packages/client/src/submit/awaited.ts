@@ -11,7 +11,6 @@
  */
 
 import { onAbort } from '../call/signals.ts';
-import type { PayloadInput } from '../payload-input.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import {
   type HasRoom,
@@ -25,13 +24,13 @@ import { checkSubmission, type Submission } from './transactions.ts';
 export type SubmittedList = readonly Submitted[] & AsyncIterableIterator<Submitted>;
 
 export class AwaitableSubmissions extends OrderedSubmissions implements PromiseLike<SubmittedList> {
-  readonly #list: readonly Submission<PayloadInput>[];
+  readonly #list: readonly Submission[];
   #all: Promise<SubmittedList> | null = null;
 
   /** `input` iterates over `list`. */
   constructor(
-    list: readonly Submission<PayloadInput>[],
-    input: Submissions<PayloadInput>,
+    list: readonly Submission[],
+    input: Submissions,
     begin: StartSubmission,
     hasRoom: HasRoom,
   ) {

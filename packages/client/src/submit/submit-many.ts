@@ -11,7 +11,6 @@
 
 import type { OpenCalls } from '../call/open-calls.ts';
 import { describeType, malformed } from '../checks.ts';
-import type { PayloadInput } from '../payload-input.ts';
 import type { Outcome, Pending } from './pending.ts';
 import type { Submission } from './transactions.ts';
 
@@ -25,17 +24,12 @@ export interface Submitted {
 }
 
 /** The input of `submitMany`. It is read with backpressure, so it can be of any size. */
-export type Submissions<PayloadInput = Uint8Array | string> =
-  | Iterable<Submission<PayloadInput>>
-  | AsyncIterable<Submission<PayloadInput>>;
+export type Submissions = Iterable<Submission> | AsyncIterable<Submission>;
 
 export type StartedSubmission = Pick<Pending, 'outcome' | 'bodyBytes'> & { readonly id: string };
 
 /** Starts a submission. Calls `settled` when the outcome arrives, unless it is already known. */
-export type StartSubmission = (
-  submission: Submission<PayloadInput>,
-  settled: () => void,
-) => StartedSubmission;
+export type StartSubmission = (submission: Submission, settled: () => void) => StartedSubmission;
 
 /** Whether another submission may start, given the number and size of the open ones. */
 export type HasRoom = (open: number, openBytes: number) => boolean;
@@ -46,9 +40,7 @@ const CONSUMED_ITEMS_MAX = 4_000;
 type Step = IteratorResult<Submitted, unknown>;
 
 /** Returns the input's iterator. Rejects strings, which would be iterated by character. */
-function iteratorOf(
-  submissions: Submissions<PayloadInput>,
-): Iterator<Submission<PayloadInput>> | AsyncIterator<Submission<PayloadInput>> {
+function iteratorOf(submissions: Submissions): Iterator<Submission> | AsyncIterator<Submission> {
   if (typeof submissions === 'object' && submissions !== null) {
     if (Symbol.asyncIterator in submissions) return submissions[Symbol.asyncIterator]();
     if (Symbol.iterator in submissions) return submissions[Symbol.iterator]();
@@ -59,10 +51,7 @@ function iteratorOf(
 }
 
 /** Wraps the submissions so that none is read until `ready` is fulfilled. */
-export function readAfter(
-  ready: Promise<unknown>,
-  submissions: Submissions<PayloadInput>,
-): Submissions<PayloadInput> {
+export function readAfter(ready: Promise<unknown>, submissions: Submissions): Submissions {
   const input = iteratorOf(submissions);
   const next = () => input.next();
   let isReady = false;
@@ -74,13 +63,13 @@ export function readAfter(
     next: () => (isReady ? next() : ready.then(next)),
     return: async () => (await input.return?.()) ?? { done: true, value: undefined },
   };
-  return { [Symbol.asyncIterator]: () => iterator } as AsyncIterable<Submission<PayloadInput>>;
+  return { [Symbol.asyncIterator]: () => iterator } as AsyncIterable<Submission>;
 }
 
 export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   readonly #begin: StartSubmission;
   readonly #hasCapacity: HasRoom;
-  readonly #input: Iterator<Submission<PayloadInput>> | AsyncIterator<Submission<PayloadInput>>;
+  readonly #input: Iterator<Submission> | AsyncIterator<Submission>;
   readonly #settled = () => this.#serve();
   /** Submissions in input order. An item becomes null once its outcome is consumed. */
   #started: (StartedSubmission | null)[] = [];
@@ -100,7 +89,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
   calls: OpenCalls | null = null;
 
   /** `hasRoom` is called before each submission is read. */
-  constructor(submissions: Submissions<PayloadInput>, begin: StartSubmission, hasRoom: HasRoom) {
+  constructor(submissions: Submissions, begin: StartSubmission, hasRoom: HasRoom) {
     this.#begin = begin;
     this.#hasCapacity = hasRoom;
     this.#input = iteratorOf(submissions);
@@ -163,7 +152,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     this.#serve();
   }
 
-  async #readLater(result: Promise<IteratorResult<Submission<PayloadInput>>>): Promise<void> {
+  async #readLater(result: Promise<IteratorResult<Submission>>): Promise<void> {
     try {
       this.#accept(await result);
     } catch (error) {
@@ -173,7 +162,7 @@ export class OrderedSubmissions implements AsyncIterableIterator<Submitted> {
     this.#read();
   }
 
-  #accept(result: IteratorResult<Submission<PayloadInput>>): void {
+  #accept(result: IteratorResult<Submission>): void {
     if (this.#ended) return;
     if (result.done === true) {
       this.#ended = true;

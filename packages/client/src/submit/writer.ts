@@ -2,7 +2,6 @@
  * Submits transactions to one ledger: validates and signs them, queues them in the `Submitter`, and
  * has their receipts audited. `ChannelClient` documents the methods.
  */
-
 import type { Signer, Transaction } from '@cairn/ledger';
 import { keepFreedMemory } from '@cairn/platform';
 import {
@@ -20,7 +19,6 @@ import { checkOptions, malformed, submitChecks, submitManyChecks, warnOnce } fro
 import { OpenLimit } from '../flow-control/open-limit.ts';
 import { TIMEOUT_MS_DEFAULT } from '../limits.ts';
 import type { AtomicOptions, ReadOptions, SubmitManyOptions, SubmitOptions } from '../options.ts';
-import type { PayloadInput } from '../payload-input.ts';
 import type { ChannelReader, ReaderOptions } from '../read/reader.ts';
 import type { RequestPorts } from '../retry/retry.ts';
 import {
@@ -100,7 +98,7 @@ export class ChannelWriter {
 
   /** Pass null for `calls` if the submission is a step of a call that is already counted. */
   async submit(
-    payload: PayloadInput,
+    payload: Uint8Array | string,
     options: SubmitOptions & { readonly [LINGER]?: boolean },
     calls: RequestPorts['calls'] | null = this.#ports.calls,
   ): Promise<Receipt> {
@@ -150,7 +148,7 @@ export class ChannelWriter {
   }
 
   async submitAtomic(
-    items: readonly AtomicItem<PayloadInput>[],
+    items: readonly AtomicItem[],
     options: AtomicOptions,
   ): Promise<AtomicReceipt[]> {
     checkOptions('submitAtomic', options, atomicChecks);
@@ -226,7 +224,7 @@ export class ChannelWriter {
   }
 
   submitMany(
-    submissions: Submissions<PayloadInput>,
+    submissions: Submissions,
     options: SubmitManyOptions & { readonly [ONE_DEADLINE]?: boolean },
   ): AsyncIterableIterator<Submitted> {
     checkOptions<SubmitManyOptions>('submitMany', options, submitManyChecks);
@@ -262,10 +260,7 @@ export class ChannelWriter {
         reporter.end(outcome);
       });
     };
-    const begin = (
-      submission: Submission<PayloadInput>,
-      settled: () => void,
-    ): StartedSubmission => {
+    const begin = (submission: Submission, settled: () => void): StartedSubmission => {
       const plain = transactionOf(channel, submission, freshId, author !== null);
       if (!isTransaction(plain)) return { id: plain.id ?? '', bodyBytes: 0, outcome: plain };
       const isReady = author === null || plain.signature !== undefined;
@@ -387,12 +382,11 @@ function limitsOf(call: string, options: SubmitOptions): ReadOptions {
   return { timeoutMs: Number.POSITIVE_INFINITY, signal: options.signal };
 }
 
-const isList = (
-  submissions: Submissions<PayloadInput>,
-): submissions is readonly Submission<PayloadInput>[] => Array.isArray(submissions);
+const isList = (submissions: Submissions): submissions is readonly Submission[] =>
+  Array.isArray(submissions);
 
 /** Only an array can be searched for ids without consuming it. Its items are not validated yet. */
-const stateOfUnread = (submissions: Submissions<PayloadInput>): SubmissionState => ({
+const stateOfUnread = (submissions: Submissions): SubmissionState => ({
   id: undefined,
   hasNewId: isList(submissions) && submissions.every((each) => each?.id === undefined),
 });

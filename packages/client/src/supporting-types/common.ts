@@ -27,4 +27,3 @@ export type {
   Verifier,
   WriterPolicy,
 } from '@cairn/ledger';
-export type { PayloadInput } from '../payload-input.ts';

@@ -159,8 +159,11 @@ export async function claimMachines(
   return fenceOf(digestOf(`${formatDeployment(deployment)}${deployment.revision}\n`));
 }
 
-/** Omits the machines that are unreachable or empty, and those that now belong to another cluster. */
-async function readRecords({ clusterDir, observer }: ClaimContext): Promise<RecordedMachine[]> {
+/** Omits the machines that are faulty or empty, and those that now belong to another cluster. */
+async function readRecords(
+  machines: readonly Host[],
+  { clusterDir, observer }: ClaimContext,
+): Promise<RecordedMachine[]> {
   const fingerprintsIn = (text: string) => certificatesIn(text).map((it) => it.fingerprint256);
   const { authority } = clusterDir;
   const authorities = fingerprintsIn(existsSync(authority) ? readTextOrFail(authority) : '');
@@ -170,7 +173,9 @@ ${read(AUTHORITY_PATH)} | report authorities
 ${digest(quote(loginPathOf(machine.name)))} | report login
 `;
     const reported = await runScript(machine, script, observer).catch((error: unknown) => {
-      if (describeFailure(error).code !== 'UNREACHABLE') throw error;
+      observer.signal.throwIfAborted();
+      const { code, message } = describeFailure(error);
+      if (code !== 'UNREACHABLE') observer.onWarning(message);
       return null;
     });
     if (reported === null) return [];
@@ -180,21 +185,25 @@ ${digest(quote(loginPathOf(machine.name)))} | report login
       fingerprintsIn(reported('authorities')).some((each) => authorities.includes(each));
     return isOwned ? [{ machine, record: parseRecord(reported) }] : [];
   };
-  const inUse = (readMachines(clusterDir) ?? []).filter(
-    ({ name, runsNats }) => runsNats || existsSync(clusterDir.ordererFile(name)),
-  );
-  return (await Promise.all(inUse.map(readOne))).flat();
+  return (await Promise.all(machines.map(readOne))).flat();
 }
 
-/** Refuses an outdated copy, for a command that leaves the cluster directory as it is. */
-export async function checkCopy(context: ClaimContext): Promise<void> {
-  requireCurrentCopy(context.clusterDir, await readRecords(context));
+/**
+ * Refuses an outdated copy, for a command that only stops or starts a service on `machine`. Such a
+ * command may restore a quorum, so it must not wait for any other machine.
+ */
+export async function checkCopy(machine: Host, context: ClaimContext): Promise<void> {
+  requireCurrentCopy(context.clusterDir, await readRecords([machine], context));
 }
 
 /** Refuses an outdated copy and claims the machines, for a command that deploys no files. */
 export async function claimCluster(context: ClaimContext): Promise<void> {
-  const machines = await readRecords(context);
-  requireCurrentCopy(context.clusterDir, machines);
+  const { clusterDir } = context;
+  const inUse = (readMachines(clusterDir) ?? []).filter(
+    ({ name, runsNats }) => runsNats || existsSync(clusterDir.ordererFile(name)),
+  );
+  const machines = await readRecords(inUse, context);
+  requireCurrentCopy(clusterDir, machines);
   await claimMachines(machines, context, (_, error) =>
     context.observer.onWarning(describeFailure(error).message),
   );

@@ -9,7 +9,7 @@ import { quote, runScript } from './ssh.ts';
 /** Returns false if the orderer was not running. It stays enabled, so a reboot starts it again. */
 export async function stopOnMachine(name: string, force: boolean, context: DeployContext) {
   const machine = requireMachine(context.clusterDir, name);
-  await checkCopy(context);
+  await checkCopy(machine, context);
   const unit = quote(unitOf(machine, 'orderer'));
   const state = await runScript(
     machine,
@@ -25,7 +25,7 @@ export async function stopOnMachine(name: string, force: boolean, context: Deplo
 /** Waits until the orderer votes. Returns true if it was already running. */
 export async function startOnMachine(name: string, context: DeployContext): Promise<boolean> {
   const machine = requireMachine(context.clusterDir, name);
-  await checkCopy(context);
+  await checkCopy(machine, context);
   const wasRunning = await startService(machine, 'orderer', context);
   await waitForVotes(machine, context);
   return wasRunning;

@@ -25,6 +25,8 @@ const SSH = `#!/bin/sh
 while [ "$1" != -- ]; do shift; done
 root=$(dirname "$0")/$2
 [ -d "$root" ] || exit 255
+echo "$2" >>"$(dirname "$0")/contacted"
+[ ! -e "$root/faulty" ] || exit 1
 read -r script
 printf %s "$script" | base64 -d |
   sed "s|/etc/cairn|$root|g; s|/run/cairn-deploy|$root|g; s/chown root:root/:/; s/sync /: /" | sh
@@ -214,13 +216,23 @@ describe.skipIf(process.platform !== 'linux')('copies of a cluster directory', (
     await deploy(own, first, true);
   });
 
+  test('a faulty machine holds up no command for another machine', async () => {
+    const { own, on } = await setUp();
+    writeFileSync(on('ledger2', 'faulty'), '');
+    await checkCopy(machines[0]!, contextOf(own));
+    expect(readFileSync(on('contacted'), 'utf8')).toBe('ledger1\n');
+    const onWarning = vi.fn();
+    await claimCluster({ clusterDir: own, observer: { ...observer, onWarning } });
+    expect(onWarning).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('ledger2'));
+  });
+
   test('a command that deploys no files asks the reachable machines of its own cluster', async () => {
     const { own, copy, on } = await setUp();
     const outdated = contextOf(copy());
     await claimCluster(contextOf(own));
     renameSync(on('ledger1'), on('off'));
-    for (const command of [checkCopy, claimCluster])
-      await expect(command(outdated)).rejects.toThrow(/newer copy .* has deployed orderer2 /);
+    for (const command of [() => checkCopy(machines[1]!, outdated), () => claimCluster(outdated)])
+      await expect(command()).rejects.toThrow(/newer copy .* has deployed orderer2 /);
     mkdirSync(on('ledger1'));
     writeFileSync(on('ledger1', 'revision'), '99\n');
     await claimCluster(contextOf(own));
