@@ -28,8 +28,8 @@ describe.skipIf(obstacle !== null)(`lost machines${obstacle ? ` (${obstacle})` :
   const receipts: Receipt[] = [];
 
   const administer = (commands: string | undefined) => deployment.administer(commands);
-  const during = async (label: string, work?: () => Promise<unknown>) => {
-    receipts.push(...(await writeDuring(deployment, { label, channels }, work)));
+  const during = async (label: string, work?: () => Promise<unknown>, written = channels) => {
+    receipts.push(...(await writeDuring(deployment, { label, channels: written }, work)));
   };
   const lose = (...names: string[]) => Promise.all(names.map(deployment.machines.replace));
   const seeds = () => Promise.all(hosts.map((host) => deployment.seedOn(host)));
@@ -247,7 +247,7 @@ systemctl start cairn@${name}`,
         `[ "$(systemctl is-enabled nats-server) $(systemctl is-active nats-server)" = 'disabled inactive' ]
         [ ! -e /etc/cairn/tls/nats.key ]`,
       );
-    await during('refresh', async () => {
+    const refresh = async () => {
       // The first machine is still on.
       await retire('orderer1', 'orderer5', 'ledger4');
       const taken = await deployment.attempt('cairn orderer replace orderer1 --machine ledger3');
@@ -270,7 +270,9 @@ systemctl start cairn@${name}`,
       await administer('cairn orderer replace orderer3 --machine ledger2');
       await expectNoServer('ledger1');
       await deployment.machines.stop('ledger1');
-    });
+    };
+    // Once mychannel has an archive, doctor rightly warns if tenant grows long without one.
+    await during('refresh', refresh, ['mychannel']);
     hosts = ['ledger4', 'ledger5', 'ledger2'];
     const output = await administer('cairn deploy');
     expectCleanDoctor(output);
