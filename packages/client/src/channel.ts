@@ -7,7 +7,6 @@
  * This class documents the API and selects the ledger for each call. The work is done in `submit/`,
  * `keys/`, `read/`, `stream/` and `administer/`.
  */
-
 import { type ChannelSettings, type HeaderJson, shareClass, type Transaction } from '@cairn/ledger';
 import type { InfoReply, Receipt, TransactionReply } from '@cairn/transport';
 import { type Configuration, configure, readConfiguration } from './administer/settings.ts';
@@ -41,7 +40,6 @@ import type {
   Time,
   TreeOptions,
 } from './options.ts';
-import type { PayloadInput } from './payload-input.ts';
 import type { ChannelPin } from './pin.ts';
 import { type CommittedTransaction, createLookup } from './read/lookup.ts';
 import { type BlockName, ChannelReader } from './read/reader.ts';
@@ -184,11 +182,12 @@ export class ChannelClient {
    *
    * The payload must be at least one byte long. Together with its id, it must fit within the
    * channel's `batch.maxTransactionBytes`. Do not modify its buffer until the call has completed.
+   * JavaScript callers can also pass an `ArrayBuffer`, or any view of one.
    *
    * @example
    * const { block } = await payments.submit('pay 5 to alice', { id: 'payment-17' });
    */
-  submit(payload: PayloadInput, options: SubmitOptions = {}): Promise<Receipt> {
+  submit(payload: Uint8Array | string, options: SubmitOptions = {}): Promise<Receipt> {
     return this.#current.writer.submit(payload, options);
   }
 
@@ -216,7 +215,7 @@ export class ChannelClient {
    * ]);
    */
   submitAtomic(
-    items: readonly AtomicItem<PayloadInput>[],
+    items: readonly AtomicItem[],
     options: AtomicOptions = {},
   ): Promise<AtomicReceipt[]> {
     return this.#track(this.#current.writer.submitAtomic(items, options));
@@ -243,7 +242,7 @@ export class ChannelClient {
    *   return sold < 100 ? { payload: `seat ${sold + 1}`, append: ['sale-17'] } : { payload: 'sold out' };
    * });
    */
-  update(options: UpdateOptions, decide: Decide<PayloadInput>): Promise<UpdateReceipt> {
+  update(options: UpdateOptions, decide: Decide): Promise<UpdateReceipt> {
     return this.#track(this.#current.updates.update(options, decide));
   }
 
@@ -292,15 +291,15 @@ export class ChannelClient {
    * }
    */
   submitMany(
-    submissions: readonly Submission<PayloadInput>[],
+    submissions: readonly Submission[],
     options?: SubmitManyOptions,
   ): AsyncIterableIterator<Submitted> & PromiseLike<SubmittedList>;
   submitMany(
-    submissions: Submissions<PayloadInput>,
+    submissions: Submissions,
     options?: SubmitManyOptions,
   ): AsyncIterableIterator<Submitted>;
   submitMany(
-    submissions: Submissions<PayloadInput>,
+    submissions: Submissions,
     options: SubmitManyOptions = {},
   ): AsyncIterableIterator<Submitted> {
     return this.#current.writer.submitMany(submissions, options);

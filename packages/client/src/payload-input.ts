@@ -5,9 +5,10 @@
  */
 import { asBytes } from '@cairn/ledger';
 
-// `Submission` and the other inputs take this type as a parameter. Its default is the narrower type
-// of 0.14, because applications also read the payloads of their own submissions.
-/** A string is sent as UTF-8, and a view as the bytes that it covers. */
+/**
+ * What a payload may be at run time. A view is sent as the bytes that it covers. The public signatures
+ * declare only `Uint8Array | string`, because a wider parameter would break applications' typed mocks.
+ */
 export type PayloadInput = string | ArrayBufferView | ArrayBufferLike;
 
 /** Returns the name of a built-in type. Unlike `instanceof`, this works across realms. */
@@ -34,8 +35,19 @@ export function bytesOf(value: Exclude<PayloadInput, string>): Uint8Array {
   }
 }
 
+/** Node.js 20 has no `ArrayBuffer.detached`, but a detached buffer rejects even an empty view. */
+export function isDetached(payload: PayloadInput): boolean {
+  if (typeof payload === 'string') return false;
+  try {
+    new Uint8Array(ArrayBuffer.isView(payload) ? payload.buffer : payload, 0, 0);
+    return false;
+  } catch {
+    return true;
+  }
+}
+
 /** Copies a binary payload, and returns any other value unchanged for the caller to check. */
-export function snapshotOf(payload: PayloadInput): PayloadInput {
+export function snapshotOf(payload: Uint8Array | string): Uint8Array | string {
   if (!isBinary(payload)) return payload;
   const bytes = bytesOf(payload);
   return bytes.length === 0 ? bytes : new Uint8Array(bytes);

@@ -1,7 +1,7 @@
 /** Passes every kind of payload through the real client and orderer. */
 import { Readable } from 'node:stream';
 import { runInNewContext } from 'node:vm';
-import { isReceipt, type PayloadInput, type Submission, textOf } from '@cairn/client';
+import { type ChannelClient, isReceipt, textOf } from '@cairn/client';
 import { verifyProof } from '@cairn/client/verification';
 import { afterEach, beforeEach, expect, expectTypeOf, test } from 'vitest';
 import { startTestLedger, type TestLedger } from '../src/index.ts';
@@ -27,7 +27,7 @@ test.each([
 ])('every call stores the bytes of %s from another realm', async (code) => {
   const { channel, genesis } = ledger;
   const padding = 'padded = new ArrayBuffer(32); new Uint8Array(padded).fill(1).set(bytes, 8);';
-  const payload: PayloadInput = runInNewContext(padding + code, { bytes });
+  const payload: Uint8Array = runInNewContext(padding + code, { bytes });
   const [{ proof }, [many]] = await Promise.all([
     channel.submit(payload, { id: 'one', certified: true }),
     channel.submitMany([{ id: 'many', payload }]),
@@ -44,8 +44,8 @@ test.each([
 test('a buffer can be overwritten as soon as the call has returned', async () => {
   const view = Uint8Array.from(bytes);
   const calls = [
-    ledger.channel.submit(view.buffer, { id: 'one' }),
-    ledger.channel.key('key').append(new DataView(view.buffer), { after: 0 }),
+    ledger.channel.submit(view.buffer as never, { id: 'one' }),
+    ledger.channel.key('key').append(new DataView(view.buffer) as never, { after: 0 }),
   ];
   view.fill(0);
   await Promise.all(calls);
@@ -57,11 +57,16 @@ test('a detached buffer is rejected as empty', async () => {
   const payloads = [buffer, new DataView(buffer), new Uint8Array(buffer), new Int16Array(buffer)];
   structuredClone(buffer, { transfer: [buffer] });
   const error = { code: 'EMPTY_TRANSACTION', message: expect.stringContaining('transferred') };
-  for (const payload of payloads) {
+  for (const payload of payloads as Uint8Array[]) {
     await expect(ledger.channel.submit(payload)).rejects.toMatchObject(error);
     const update = ledger.channel.update({ id: 'a', keys: [] }, () => ({ payload }));
     await expect(update).rejects.toMatchObject(error);
   }
+});
+
+test('an empty payload gets no advice about buffers', async () => {
+  const error = { message: 'A payload needs at least one byte.' };
+  await expect(ledger.channel.submit(new Uint8Array(0))).rejects.toMatchObject(error);
 });
 
 class Account {
@@ -102,6 +107,6 @@ test.each([[{ at: new Date(0), note: undefined }], [[1, 'a']], [runInNewContext(
   },
 );
 
-test('an application that reads its own Submission sees the released payload type', () => {
-  expectTypeOf<Submission['payload']>().toEqualTypeOf<Uint8Array | string>();
+test('a typed mock of submit sees the released payload type', () => {
+  expectTypeOf<Parameters<ChannelClient['submit']>[0]>().toEqualTypeOf<Uint8Array | string>();
 });

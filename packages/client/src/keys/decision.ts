@@ -1,5 +1,4 @@
 /** Checks the arguments of `update`, and converts a decision to the items of an atomic batch. */
-
 import { BATCH_TRANSACTIONS_MAX, cairnError, type Receipt } from '@cairn/transport';
 import {
   checkOptions,
@@ -10,7 +9,7 @@ import {
   writeChecks,
 } from '../checks.ts';
 import type { SubmitOptions } from '../options.ts';
-import { type PayloadInput, snapshotOf } from '../payload-input.ts';
+import { snapshotOf } from '../payload-input.ts';
 import { type CheckedItem, checkItem } from '../submit/atomic.ts';
 import { checkKeyName } from '../submit/versions.ts';
 
@@ -42,14 +41,14 @@ export interface KeyVersion {
  * saw is still the newest. Without `append`, it rests on versions that were read during the call,
  * which are not a snapshot.
  */
-export interface Decision<PayloadInput = Uint8Array | string> {
+export interface Decision {
   /** The record of the decision, which is committed under the call's id even for a rejection. */
-  readonly payload: PayloadInput;
+  readonly payload: Uint8Array | string;
   /**
    * The next version of every key, in the order of `keys`. To change no key, omit it or return
    * `[]`. To depend on a key without changing its value, append the same payload again.
    */
-  readonly append?: readonly PayloadInput[] | undefined;
+  readonly append?: readonly (Uint8Array | string)[] | undefined;
 }
 
 /**
@@ -61,9 +60,7 @@ export interface Decision<PayloadInput = Uint8Array | string> {
  * committed. Act only on the receipt. It runs in its caller's async context, so it can read an
  * `AsyncLocalStorage`.
  */
-export type Decide<PayloadInput = Uint8Array | string> = (
-  newest: (KeyVersion | null)[],
-) => Decision<PayloadInput>;
+export type Decide = (newest: (KeyVersion | null)[]) => Decision;
 
 /** The result of `ChannelClient.update`. */
 export interface UpdateReceipt extends Receipt {
@@ -75,11 +72,7 @@ const list = createCheck(Array.isArray, 'an array');
 const updateChecks = { id: () => null, keys: list, author: writeChecks.author, ...readChecks };
 const decisionChecks = { payload: () => null, append: list };
 
-export function checkUpdate(
-  channel: string,
-  options: UpdateOptions,
-  decide: Decide<PayloadInput>,
-): void {
+export function checkUpdate(channel: string, options: UpdateOptions, decide: Decide): void {
   checkOptions<UpdateOptions>('update', options, updateChecks);
   const { id, keys } = options;
   if (id === undefined || keys === undefined || typeof decide !== 'function') {
@@ -105,7 +98,7 @@ export function checkUpdate(
  */
 export function decideItems(
   channel: string,
-  { id, keys, decide }: UpdateOptions & { readonly decide: Decide<PayloadInput> },
+  { id, keys, decide }: UpdateOptions & { readonly decide: Decide },
   newest: ReadonlyMap<string, KeyVersion | null>,
   isSigned: boolean,
 ): CheckedItem[] {
@@ -120,7 +113,7 @@ export function decideItems(
       `decide must return { payload, append? } directly, not ${describeType(decision)}.`,
     );
   }
-  checkOptions<Decision<PayloadInput>>('A decision', decision, decisionChecks);
+  checkOptions<Decision>('A decision', decision, decisionChecks);
   const { payload, append = [] } = decision;
   // A leader checks only the keys that a batch writes, so any other key could have changed.
   if (append.length > 0 && append.length !== keys.length) {

@@ -6,7 +6,6 @@
  * condition stays true forever, so the client checks it in advance. The leader enforces the second,
  * because it orders an id at most once.
  */
-
 import { isUnixMs, shareClass, TIMESTAMP_MS_MAX, VERSION_MAX, versionId } from '@cairn/ledger';
 import { CairnError, cairnError, isCount, type Receipt } from '@cairn/transport';
 import { Deadline } from '../call/deadline.ts';
@@ -23,7 +22,7 @@ import {
   writeChecks,
 } from '../checks.ts';
 import type { ReadOptions, SubmitOptions, Time } from '../options.ts';
-import { bytesOf, isBinary, type PayloadInput } from '../payload-input.ts';
+import { bytesOf, isBinary } from '../payload-input.ts';
 import { type CommittedTransaction, createLookup } from '../read/lookup.ts';
 import type { ChannelReader } from '../read/reader.ts';
 import type { RequestPorts } from '../retry/retry.ts';
@@ -116,12 +115,12 @@ export class ChannelKey {
    * @example
    * await account.append('{"eventId":"payment-17","amount":-5}', { after: 11 });
    */
-  append(payload: PayloadInput, options: AppendOptions): Promise<KeyReceipt> {
+  append(payload: Uint8Array | string, options: AppendOptions): Promise<KeyReceipt> {
     const converted = isBinary(payload) ? bytesOf(payload) : payload;
     return this.#ports.calls.track(this.#append(converted, options));
   }
 
-  async #append(payload: PayloadInput, options: AppendOptions): Promise<KeyReceipt> {
+  async #append(payload: Uint8Array | string, options: AppendOptions): Promise<KeyReceipt> {
     if (Object(options).id !== undefined) throw malformed(ID_GIVEN_MESSAGE);
     // An application's command object may repeat the name of this key, which is harmless.
     const isOwnKey = Object(options).key === this.name;

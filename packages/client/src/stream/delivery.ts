@@ -365,7 +365,7 @@ function rejectionOf(message: BusMessage, next: number, source: StreamSource): R
   const sentence = message.header(headerNames.error);
   if (sentence === undefined && status === '503') {
     const removal = explainByRemoval(source.ports, source.subjects, source.pin);
-    return removal ?? noReply('No orderer is currently serving the channel.');
+    return removal ?? noReply('No orderer is currently serving the channel. See "cairn status".');
   }
   if (status === CHANNEL_REMOVED_STATUS) return rejection('CHANNEL_REMOVED', { message: sentence });
   const code = message.header(headerNames.refusal) ?? '';

@@ -2,7 +2,6 @@
  * Converts a submission to a transaction. A submission that is known to be invalid is not sent, and
  * gets the same rejection that an orderer would return.
  */
-
 import { createHash } from 'node:crypto';
 import {
   AUTHORSHIP_BYTES,
@@ -22,24 +21,24 @@ import type { Clock, Random } from '@cairn/platform/clock';
 import { cairnError, libraryAdvice, type Rejection, rejection } from '@cairn/transport';
 import { describeType, malformed, warnOnce, writeChecks } from '../checks.ts';
 import { findIntendedOption, rejectCondition, releasedItem } from '../compat/released-options.ts';
-import { bytesOf, conversionAdvice, isBinary, type PayloadInput } from '../payload-input.ts';
+import { bytesOf, conversionAdvice, isBinary, isDetached } from '../payload-input.ts';
 
 /** One transaction for `ChannelClient.submitMany`. */
-export interface Submission<PayloadInput = Uint8Array | string> {
+export interface Submission {
   /** 1 to 64 printable ASCII characters, no spaces, not `config-...`. Defaults to a UUIDv7. */
   readonly id?: string | undefined;
   /** At least one byte. Strings are sent as UTF-8. Do not modify it until the outcome is known. */
-  readonly payload: PayloadInput;
+  readonly payload: Uint8Array | string;
   /** The author and signature, if the transaction was signed elsewhere for this channel and id. */
   readonly authorship?: Authorship | undefined;
 }
 
 const EMPTY_MESSAGE = 'A payload needs at least one byte.';
-const EMPTY_BUFFER_MESSAGE = `${EMPTY_MESSAGE} A buffer is also empty after it has been transferred.`;
+const DETACHED_MESSAGE = `${EMPTY_MESSAGE} This buffer is empty, because it has been transferred.`;
 
 export function transactionOf(
   channel: string,
-  submission: Submission<PayloadInput>,
+  submission: Submission,
   freshId: () => TxId,
   isSigned = false,
 ): Transaction | Rejection {
@@ -57,7 +56,7 @@ export function transactionOf(
     payload: typeof payload === 'string' ? utf8(payload) : bytesOf(payload),
   };
   if (transaction.payload.length === 0) {
-    const message = typeof payload === 'string' ? EMPTY_MESSAGE : EMPTY_BUFFER_MESSAGE;
+    const message = isDetached(payload) ? DETACHED_MESSAGE : EMPTY_MESSAGE;
     return rejection('EMPTY_TRANSACTION', { channel, id: checkedId, message });
   }
   const signatureBytes = isSigned || authorship != null ? AUTHORSHIP_BYTES : 0;
@@ -75,7 +74,7 @@ export function transactionOf(
  * Before 0.8, an item could have its own field named `authorship`. A value with a signature or a key
  * is never ignored, because the transaction would be committed unsigned.
  */
-function authorshipOf({ authorship }: Submission<PayloadInput>): Authorship | null {
+function authorshipOf({ authorship }: Submission): Authorship | null {
   if (authorship == null) return null;
   if (authorship.signature !== undefined || asBytes(authorship.author) !== null) return authorship;
   warnOnce('The field authorship of a submission is ignored, unless it is { author, signature }.');
@@ -93,7 +92,7 @@ function rejectForeignSignature({ id, payload }: Transaction, record: Partial<Tr
 }
 
 /** Checks types at run time. A wrong type is an application bug, so this throws. */
-export function checkSubmission(submission: Submission<PayloadInput>): void {
+export function checkSubmission(submission: Submission): void {
   const isObject = typeof submission === 'object' && submission !== null;
   if (!isObject || asBytes(submission) !== null) {
     throw malformed(
@@ -122,7 +121,7 @@ export function checkSubmission(submission: Submission<PayloadInput>): void {
 const harmlessFields = new Set(['id', 'payload', 'authorship']);
 const HARMLESS_FIELDS_MAX = 100;
 
-function rejectConditionalItem(submission: Submission<PayloadInput>): void {
+function rejectConditionalItem(submission: Submission): void {
   for (const name in submission) {
     if (harmlessFields.has(name)) continue;
     rejectCondition('A submission', name, submission, ['id', 'payload'], releasedItem);
@@ -134,7 +133,7 @@ function rejectConditionalItem(submission: Submission<PayloadInput>): void {
 }
 
 /** Detects a misspelled `id` field. With a generated id, every retry would create a duplicate. */
-function rejectMisspelledId(submission: Submission<PayloadInput>): void {
+function rejectMisspelledId(submission: Submission): void {
   for (const name in submission) {
     if (name === 'payload' || name === 'authorship') continue;
     if (Reflect.get(submission, name) === undefined) continue;

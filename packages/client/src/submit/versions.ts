@@ -1,10 +1,9 @@
 /** The rules for key names, versions and events, which appends and atomic batches share. */
-
 import { isReservedId, KEY_PATTERN, utf8, VERSION_MAX } from '@cairn/ledger';
 import { cairnError, isCount } from '@cairn/transport';
 import { createCheck, describeType, malformed } from '../checks.ts';
 import { jsonOf } from '../payload.ts';
-import { bytesOf, type PayloadInput } from '../payload-input.ts';
+import { bytesOf } from '../payload-input.ts';
 import { checkSubmission } from './transactions.ts';
 
 export const versionCheck = createCheck(
@@ -30,7 +29,7 @@ export const eventIdIn = (payload: Uint8Array): unknown =>
  * Without an event id, two writers that both withdraw 5 would send identical bytes, and both would
  * get a receipt for a single withdrawal.
  */
-export function requireEventId(payload: PayloadInput): string {
+export function requireEventId(payload: Uint8Array | string): string {
   checkSubmission({ payload });
   const bytes = typeof payload === 'string' ? utf8(payload) : bytesOf(payload);
   const eventId = eventIdIn(bytes);

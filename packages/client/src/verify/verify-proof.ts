@@ -1,5 +1,4 @@
 /** Verifies proofs and evidence offline, in Node.js or a browser, and serializes trusted states. */
-
 import {
   asBytes,
   type Contradiction,
@@ -35,7 +34,6 @@ import {
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import { cairnError } from '@cairn/transport/errors';
 import { rejectConditions } from '../compat/released-options.ts';
-import type { PayloadInput } from '../payload-input.ts';
 import { requireTransactionBytes } from '../require-bytes.ts';
 import { unverified } from './fork-error.ts';
 import { readWriterLists } from './organization-files.ts';
@@ -71,7 +69,7 @@ export interface VerifyProofOptions {
    */
   readonly transaction?: {
     readonly id: string;
-    readonly payload: PayloadInput;
+    readonly payload: Uint8Array | string;
     readonly author?: Uint8Array;
     readonly signature?: Uint8Array;
   };
