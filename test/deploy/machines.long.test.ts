@@ -203,7 +203,7 @@ describe.skipIf(obstacle !== null)(`machines${obstacle === null ? '' : ` (${obst
     await administer(`cairn user add leaver; cairn deploy; cp cluster/keys/leaver.nk .
       cairn user remove leaver; cp cluster/nats/users.conf good.conf
       echo 'max_subscriptions: 100000' >>cluster/nats/users.conf`);
-    const refusal = /still admits its old users: .*not supported for MaxSubs/;
+    const refusal = /may still admit its old users: .*not supported for MaxSubs/;
     for (let run = 0; run < 2; run++) await expectFailure('cairn deploy', 4, refusal);
     // Release 0.14 kept no record of a rejected reload.
     for (const host of hosts) await deployment.run(host, 'rm /run/cairn-deploy/pending-reload');

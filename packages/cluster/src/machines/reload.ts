@@ -9,9 +9,10 @@ const WAIT_S = 30;
 /**
  * The marker stays until the server has loaded the files, so a repeated command tries again. If
  * `isRestartOwed`, a rejection is no failure, because the files may have changes that need the restart.
+ * A server without a monitoring port is reloaded too, because a revocation must not wait for a confirmation.
  */
 export function reloadCommands(isRestartOwed: boolean): string {
-  const failure = `fail "NATS has not accepted its new configuration, so it still admits its old users:
+  const failure = `fail "NATS has not accepted its new configuration, so it may still admit its old users:
 $refusal
 Correct that in the cluster directory, and run \\"cairn deploy\\". For a setting that NATS cannot reload, run \\"cairn deploy --restart\\"."`;
   return `loaded_at() {
@@ -21,7 +22,9 @@ reload_nats() {
   deadline=$(($(date +%s) + ${WAIT_S}))
   keep_waiting() { [ "$(date +%s)" -lt $deadline ] && sleep 0.2; }
   refusal='It does not respond at ${NATS_MONITOR_URL}.'
-  until before=$(loaded_at); [ -n "$before" ]; do keep_waiting || return 1; done
+  until before=$(loaded_at); [ -n "$before" ]; do
+    keep_waiting || { systemctl reload nats-server >/dev/null 2>&1; return 1; }
+  done
   since=$(date +%s.%6N)
   refusal=$(systemctl reload nats-server 2>&1) || return 1
   until after=$(loaded_at); [ -n "$after" ] && [ "$after" != "$before" ]; do

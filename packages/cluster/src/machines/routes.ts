@@ -58,11 +58,16 @@ const quoteLog = ({ complaint }: RouteTable): string =>
   complaint === '' ? '' : ` Its log reports: ${complaint}`;
 
 /** Returns a sentence that names the servers to which `table` has no route, or null. */
-export function describeMissingRoutes(table: RouteTable, all: readonly RouteTable[]) {
+export function describeMissingRoutes(
+  table: RouteTable,
+  all: readonly RouteTable[],
+): string | null {
   const subject = `The NATS server on ${labelOf(table.server)}`;
   if (table.id === null) return `${subject} does not respond at ${NATS_MONITOR_URL}.`;
   const missing = all.filter(({ id }) => id !== table.id && (id === null || !table.peers.has(id)));
   if (missing.length === 0) return null;
+  // A server that does not report its id may well have a route.
+  if (missing.every(({ id }) => id === null)) return describeMissingRoutes(missing[0]!, all);
   const hosts = missing.map(({ server }) => server.host).join(', ');
   return `${subject} has no route to ${hosts}.${quoteLog(table)}`;
 }

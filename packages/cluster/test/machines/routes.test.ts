@@ -27,6 +27,11 @@ test('servers that do not respond are not taken to be connected', () => {
   expect(describeMissingRoutes(all[0]!, all)).toContain('does not respond');
 });
 
+test('a server is not blamed for a peer whose monitoring port is silent', () => {
+  const all = [table('a', 'A', 'B'), table('b', null)];
+  expect(describeMissingRoutes(all[0]!, all)).toContain('server on b does not respond');
+});
+
 test('the addresses of routes have a port, and no password', () => {
   const routes = '[nats://a:6223,"nats://route:secret@b.example:6222", tls://[::1]:7000,nats://c]';
   expect(routeAddressesIn(routes)).toEqual(['a:6223', 'b.example:6222', '[::1]:7000', 'c:6222']);
