@@ -1,6 +1,13 @@
 /** Backups on the media where people keep them, and what a restore reports about a backup. */
 import { spawnSync } from 'node:child_process';
-import fs, { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import fs, {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { namesIn } from '@cairn/platform/files';
@@ -131,4 +138,11 @@ test('a backup of another ledger is restored only with --force, and with a warni
   const forced = await cairnHere([...words, '--force']);
   expect(forced).toMatchObject({ exitCode: 0, stderr });
   expect(forced.stdout).not.toContain('regains its vote');
+
+  const genesisOf = (channel: string) => join(other.directory, 'channels', `${channel}.genesis`);
+  renameSync(genesisOf('mychannel'), genesisOf('production'));
+  expect(await cairnHere([...words, '--replace'])).toMatchObject({
+    exitCode: 1,
+    stderr: expect.stringContaining("none of this cluster's channels"),
+  });
 });

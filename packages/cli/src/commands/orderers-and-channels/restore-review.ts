@@ -29,6 +29,8 @@ export interface BackupReview {
   readonly missing: readonly string[];
   /** Describes each channel whose id differs from that of its genesis block. */
   readonly otherLedgers: readonly string[];
+  /** True if the cluster directory has channels, and the backup has only others. */
+  readonly isUnrelated: boolean;
   /** Describes what the backup lacks. */
   readonly warnings: readonly string[];
   /** Describes what could not be checked. */
@@ -110,5 +112,10 @@ export function reviewBackup(
       'Keep the archive available, and listed in the orderer\'s "archive" setting. Without it, pruned blocks cannot be read, and new members cannot catch up.',
   ].filter((note) => note !== false);
   const archives = manifest?.archives ?? null;
-  return { channels, archives, missing: [...recorded, ...absent], otherLedgers, warnings, notes };
+  const isUnrelated =
+    channels.length > 0 &&
+    uncompared.length === channels.length &&
+    knownChannels(clusterDir).length > 0;
+  const missing = [...recorded, ...absent];
+  return { channels, archives, missing, otherLedgers, isUnrelated, warnings, notes };
 }

@@ -143,6 +143,15 @@ export const restoreCommand = defineCommand({
           `${contents.otherLedgers.join(' ')} Nothing was restored. Choose a backup of this cluster, or pass the backup's own cluster directory with --dir. To restore it anyway, add --force.`,
         );
       }
+      if (contents.isUnrelated && replace && !force) {
+        const names = formatList(
+          contents.channels.map(({ channel }) => channel),
+          CHANNELS_NAMED_MAX,
+        );
+        throw rejected(
+          `The backup has only ${names}, and none of this cluster's channels, so it may come from another cluster. Nothing was restored. If it is the right backup, add --force.`,
+        );
+      }
       for (const warning of [...contents.otherLedgers, ...contents.warnings]) warn(warning);
     };
     session.effects?.begin();
