@@ -196,7 +196,7 @@ step('an undo continues the old history, and the printed steps restore every mem
   const added = await runPrinted(steps, 'member add');
   expect(added).toContain('orderer3 has rejoined mychannel');
   expect(added).toContain('has saved the abandoned blocks 2 to 6');
-  expect(added).not.toContain('already');
+  expect(added).toMatch(/has rejoined.*The members of mychannel are orderer1/s);
   const mistyped = await here('fetch', '--abandoned', 'DATA_DIRECTORY/evidence', ...CHANNEL);
   expect(mistyped.stderr).toContain('does not exist');
   expect(await lookUp('orderer3', 'lost-3')).toEqual(['committed']);

@@ -48,9 +48,7 @@ export function isDetached(payload: PayloadInput): boolean {
 
 /** Copies a binary payload, and returns any other value unchanged for the caller to check. */
 export function snapshotOf(payload: Uint8Array | string): Uint8Array | string {
-  if (!isBinary(payload)) return payload;
-  const bytes = bytesOf(payload);
-  return bytes.length === 0 ? bytes : new Uint8Array(bytes);
+  return isBinary(payload) && !isDetached(payload) ? new Uint8Array(bytesOf(payload)) : payload;
 }
 
 /** Explains how to read a value whose bytes arrive asynchronously. Returns null for other values. */
