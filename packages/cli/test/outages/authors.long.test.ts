@@ -199,6 +199,19 @@ test('a later file without names keeps them, and one that drops a name destroys 
   expect(await shareFile(it, 'globex', repair)).toContain(`${key} (writer)`);
 });
 
+test('a namesake of a removed organization is not invited to claim its writers', async () => {
+  const { it } = await startWithWriter('initech');
+  await it.must('organization remove initech --yes');
+  await it.must(
+    'init --organization initech --nats-port 0 --http-port 0 --operations-port 0',
+    'other',
+  );
+  await it.must('organization export --route localhost:9 --out @namesake.yaml', 'other');
+  const warning = await it.must('organization add @namesake.yaml');
+  expect(warning).toMatch(/kept as evidence.*another fingerprint/);
+  expect(warning).not.toContain('--writers');
+});
+
 test("a definition that names a user stays valid after the user's key has changed", async () => {
   const it = await Deployment.start('oneOwner');
   await it.must('user add billing');

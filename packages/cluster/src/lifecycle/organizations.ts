@@ -79,11 +79,21 @@ function requireUnclaimedKeys(
   }
 }
 
+export interface DroppedWriters {
+  readonly writers: readonly { readonly name: string; readonly key: string }[];
+  /** The path and the fingerprint of the earlier file. */
+  readonly keptIn: string;
+  readonly fingerprint: string;
+}
+
 /**
  * Returns the writers that the stored file names and `file` does not, or null. Cairn never drops or
  * renames a key, so the owner has lost its records, denies the key, or is a namesake.
  */
-function findDroppedWriters(clusterDir: ClusterDirectory, file: OrganizationFile) {
+function findDroppedWriters(
+  clusterDir: ClusterDirectory,
+  file: OrganizationFile,
+): DroppedWriters | null {
   const before = readWritersFile(clusterDir, file.name);
   if (before === null || keepsStoredWriters(before, file)) return null;
   const kept = new Set(file.writerList?.writers.map(({ name, key }) => `${name} ${key}`));
@@ -91,7 +101,8 @@ function findDroppedWriters(clusterDir: ClusterDirectory, file: OrganizationFile
     .filter(({ name, key }) => !kept.has(`${name} ${key}`))
     .map(({ name, key }) => ({ name, key }));
   if (writers.length === 0) return null;
-  return { writers, keptIn: clusterDir.supersededWritersFile(before.name, before.exportedAt) };
+  const keptIn = clusterDir.supersededWritersFile(before.name, before.exportedAt);
+  return { writers, keptIn, fingerprint: fingerprintOf(before) };
 }
 
 /** A file from release 0.14 has no list. The stored one still holds, unless another key signed it. */

@@ -1,6 +1,7 @@
 /** `cairn organization`: exchanges public files with the other organizations that share a ledger. */
 import {
   addOrganizations,
+  type DroppedWriters,
   exportOrganization,
   findRemainingRoles,
   fingerprintOf,
@@ -182,6 +183,16 @@ async function replaceKey({ yes, json }: Input, session: CommandSession): Promis
   return { json: report, text: [done, facts], notes: others.map(warn).map(warningLine) };
 }
 
+function describeDropped(file: Organization, { writers, keptIn, fingerprint }: DroppedWriters) {
+  const loss = `This file of ${file.name} omits writers that an earlier one named. The earlier file is kept as evidence in ${keptIn}.`;
+  // A namesake must not be told to claim another organization's keys.
+  if (fingerprint !== fingerprintOf(file)) {
+    return `${loss} It has another fingerprint, ${fingerprint}.`;
+  }
+  const pairs = writers.map(({ name, key }) => `${name}=${key}`).join();
+  return `${loss} If ${file.name} has lost its records, ask it to export again with --writers ${pairs}`;
+}
+
 async function add(paths: string[], input: Input, session: CommandSession): Promise<Result> {
   const { fingerprint } = input;
   const consent = consentOf(input, session);
@@ -201,19 +212,13 @@ async function add(paths: string[], input: Input, session: CommandSession): Prom
     `${tick} ${isNew ? 'Added' : 'Updated'} ${file.name}.`,
     describe(file, writersOf(file.name, session)),
   ]);
-  const notes = added.flatMap(({ file: { name: owner }, isNew, dropped }) => [
+  const notes = added.flatMap(({ file, isNew, dropped }) => [
     ...(isNew && fingerprint === undefined
       ? [
-          `Compare the fingerprint with ${owner} by phone or in person. If it differs, run "cairn organization remove ${owner}".`,
+          `Compare the fingerprint with ${file.name} by phone or in person. If it differs, run "cairn organization remove ${file.name}".`,
         ]
       : []),
-    ...(dropped === null
-      ? []
-      : [
-          warningLine(
-            `This file of ${owner} omits writers that an earlier one named. The earlier file is kept as evidence in ${dropped.keptIn}. If ${owner} has lost its records, ask it to export again with --writers ${dropped.writers.map(({ name, key }) => `${name}=${key}`).join()}`,
-          ),
-        ]),
+    ...(dropped === null ? [] : [warningLine(describeDropped(file, dropped))]),
   ]);
   return {
     json: { ...(paths.length === 1 ? organizations[0] : { organizations }), ...change },
