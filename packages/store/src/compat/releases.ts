@@ -34,6 +34,7 @@ export const RELEASES = [
   '0.12',
   '0.13',
   '0.14',
+  '0.15',
 ] as const;
 
 type Release = (typeof RELEASES)[number];
