@@ -57,7 +57,7 @@ export function readingAdvice(value: unknown): string | null {
   if (has('then')) return 'Await the promise, and pass its result.';
   if (has('arrayBuffer')) return 'Read it first, with `await value.arrayBuffer()`.';
   if (has(Symbol.asyncIterator) || has('getReader')) {
-    return 'Read the stream first, with `await buffer(stream)` from node:stream/consumers.';
+    return 'Read the stream first, with `await new Response(stream).arrayBuffer()`.';
   }
   return null;
 }

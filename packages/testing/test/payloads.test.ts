@@ -81,8 +81,8 @@ circular.self = circular;
 test.each([
   ['a File', new File(['a'], 'a.txt'), 'await value.arrayBuffer()'],
   ['a Response', new Response('a'), 'await value.arrayBuffer()'],
-  ['a web stream', new Blob(['a']).stream(), 'await buffer(stream)'],
-  ['a Node.js stream', Readable.from(['a']), 'await buffer(stream)'],
+  ['a web stream', new Blob(['a']).stream(), 'await new Response(stream).arrayBuffer()'],
+  ['a Node.js stream', Readable.from(['a']), 'await new Response(stream).arrayBuffer()'],
   ['a promise', Promise.resolve('a'), 'Await the promise'],
   ['a Map', new Map([[1, 2]]), '[...value]'],
   ['a nested Set', { tags: [new Set([1])] }, 'not preserve Set values'],
