@@ -186,6 +186,10 @@ step('one member', async () => {
   startSeconds = Math.floor(Date.now() / 1000);
   writer = startWriter();
   await expectDashboards({ voters: [1], tolerated: 0 });
+  // CairnFewerVoters compares with the fewest voters of the last 30 minutes. Its group is evaluated
+  // only every 15 s, and would otherwise take the next step's three voters for the channel's past.
+  const recorded = () => valuesOf('cairn:channel_voters{channel="mychannel"}');
+  await expect.poll(recorded, { timeout: 60_000 }).toEqual([1]);
 });
 
 step('three members', async () => {
