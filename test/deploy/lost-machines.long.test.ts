@@ -278,7 +278,11 @@ systemctl start cairn@${name}`,
     expectCleanDoctor(output);
     expect(output).toContain('3 machines up to date. Nothing needed to change.');
     expect(output).not.toMatch(/^! /m);
-    expect(await administer('cat cluster/machines.json')).not.toMatch(/ledger[137]|false/);
+    // The learner of another test may have left its entry, which nothing uses after its removal.
+    const { machines } = JSON.parse(await administer('cat cluster/machines.json'));
+    expect(machines.filter(({ name }: { name: string }) => name !== 'orderer4')).toEqual(
+      hosts.map((host, at) => ({ name: `orderer${5 + at}`, host, runsNats: true })),
+    );
     for (const host of hosts) {
       const variables = await deployment.run(host, 'curl -s 127.0.0.1:8222/varz');
       expect(JSON.parse(variables).connect_urls.sort()).toEqual(
