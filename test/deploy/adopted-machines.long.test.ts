@@ -1,12 +1,18 @@
-/** Adopts a cluster that was installed by hand with release 0.13, upgrades it, and rolls it back. */
+/**
+ * Adopts a cluster that was installed by hand with release 0.13, upgrades it through each later
+ * release, and rolls it back by one.
+ */
 import { expect, onTestFinished, test } from 'vitest';
+import { earlierMinorReleases } from '../releases/support.ts';
 import { Deployment, expectCleanDoctor, STEP_TIMEOUT_MS } from './support/deployment.ts';
 import { whyNoMachines } from './support/machines.ts';
 import { commandsIn } from './support/manual.ts';
 import { expectReceiptsToHold, writeDuring } from './support/writer.ts';
 
 const orderers = ['orderer1', 'orderer2', 'orderer3'];
-const released = '/run/package/released-0.13.0.tgz';
+const versions = earlierMinorReleases.slice(earlierMinorReleases.indexOf('0.13.0'));
+const packages = versions.map((version) => `/run/package/released-${version}.tgz`);
+const [released, ...intermediate] = packages;
 
 // These scripts come from the manual of release 0.13.
 const installMachine = `npm install --global --prefix /usr/local ${released}
@@ -52,12 +58,12 @@ test.skipIf(whyNoMachines() !== null)(
   'a deployment of release 0.13 keeps its keys and its old commands, and orders throughout',
   { timeout: 2 * STEP_TIMEOUT_MS },
   async ({ skip }) => {
-    const deployment = await Deployment.boot(orderers, { version: '0.13.0', skip });
+    const deployment = await Deployment.boot(orderers, { versions, skip });
     onTestFinished(() => deployment.close());
     const onEach = (script: string) =>
       Promise.all(orderers.map((it) => deployment.run(it, script)));
     const keys = () => onEach('cat /etc/cairn/keys/* /etc/cairn/tls/*');
-    // The versions are equal until the next release, so compare the code that the processes run.
+    // An installed version does not show which code the processes run.
     const code = () =>
       onEach(`root=$(grep -o -m 1 '/.*/@cairn/cli' /proc/$(pgrep -u cairn -o)/maps)
         ls $root/packages/cli/dist/bundle | sha256sum`);
@@ -65,7 +71,8 @@ test.skipIf(whyNoMachines() !== null)(
       writeDuring(deployment, { label, channels: ['mychannel'] }, work);
     await onEach(installMachine);
     await deployment.administer(installCluster);
-    const before = { keys: await keys(), code: await code() };
+    const keysBefore = await keys();
+    let previousCode: string[] = [];
 
     const [init, deploy] = commandsIn('deploy.md#adopt-an-existing-deployment')[0]!.split('\n');
     expect(await deployment.administer(init)).toContain('accepts anonymous requests');
@@ -73,20 +80,26 @@ test.skipIf(whyNoMachines() !== null)(
       const processes = await deployment.processIds(orderers);
       await deployment.administer('cairn deploy');
       expect(await deployment.processIds(orderers)).toEqual(processes);
+      expect((await deployment.attempt(deploy!)).output).toContain(
+        'Deploy each release in between',
+      );
+      for (const each of intermediate)
+        await deployment.administer(`cairn deploy --package ${each}`);
+      previousCode = await code();
       expectCleanDoctor(await deployment.administer(deploy));
     });
-    expect(await keys()).toEqual(before.keys);
-    for (const each of await code()) expect(before.code).not.toContain(each);
+    expect(await keys()).toEqual(keysBefore);
+    for (const each of await code()) expect(previousCode).not.toContain(each);
     await deployment.administer(`${oldShell}cairn submit -c mychannel 'from the old shell'
       ssh root@orderer1 cairn doctor --config /etc/cairn/orderers/orderer1.yaml
       ssh root@orderer1 curl -fsS 127.0.0.1:8080/v1/channels`);
 
-    const rollBack = () => deployment.administer(`cairn deploy --package ${released}`);
+    const rollBack = () => deployment.administer(`cairn deploy --package ${packages.at(-1)}`);
     receipts.push(...(await during('rollback', rollBack)));
-    expect(await code()).toEqual(before.code);
+    expect(await code()).toEqual(previousCode);
     const upgrade = () => deployment.administer(commandsIn('upgrade.md#machines')[0]);
     receipts.push(...(await during('upgrade', upgrade)));
-    for (const each of await code()) expect(before.code).not.toContain(each);
+    for (const each of await code()) expect(previousCode).not.toContain(each);
     await expectReceiptsToHold(deployment, receipts);
   },
 );

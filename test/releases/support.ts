@@ -22,6 +22,14 @@ export const releaseNames: readonly string[] = [
 /** The coming release has only programs, until `npm run release` adds its data. */
 export const isReleased = (release: string): boolean => existsSync(archiveOf(release));
 
+/**
+ * The minor releases before the packages' version, oldest first. Only the last of them may share a
+ * cluster with this checkout, so a test of a rolling upgrade must not name a fixed release.
+ */
+export const earlierMinorReleases: readonly string[] = releaseNames
+  .filter((name) => name.endsWith('.0') && isReleased(name))
+  .slice(0, -1);
+
 /** RELEASE_DATA replaces the committed data with larger clusters from `write-data.js --keep`. */
 const given = process.env.RELEASE_DATA?.split(',');
 

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { checkout } from '../../docs/checkout.ts';
 import { requireCommit } from '../../releases/released-code.ts';
+import { earlierMinorReleases } from '../../releases/support.ts';
 import { makeAuthority } from '../../support/authority.ts';
 import { temporaryFolder } from '../../support/folder.ts';
 import { type Engine, startEngine } from '../support/engine.ts';
@@ -10,7 +11,7 @@ import { commandsIn, yamlIn } from '../support/manual.ts';
 import { imageArchive } from './build.ts';
 import { Administrator, STEP_TIMEOUT_MS, testProcedures } from './procedures.ts';
 
-const EARLIER_RELEASE = '0.13.0';
+const PREVIOUS_RELEASE = earlierMinorReleases.at(-1)!;
 const MEMORY_LIMIT_BYTES = 2 * 1024 ** 3;
 
 const numbers = [1, 2, 3, 4, 5];
@@ -212,18 +213,14 @@ export function testCompose(): void {
     await admin.expectRecovered();
   });
 
-  test(`a cluster of release ${EARLIER_RELEASE} keeps ordering during an upgrade`, async ({
-    skip,
-  }) => {
-    const commit = requireCommit(EARLIER_RELEASE, skip);
+  test('a cluster of the previous release keeps ordering during an upgrade', async ({ skip }) => {
+    const commit = requireCommit(PREVIOUS_RELEASE, skip);
     await admin.follow(
       destroy,
       'rm -f compose.override.yaml ../../channels/*',
       `git -C '${checkout}' archive ${commit} ${paths} | tar -C /mnt -x`,
       await install(commit),
-      // That release's health check fails on Podman, so `--wait` would too.
-      'docker compose up --detach',
-      ...numbers.map(admin.untilReady),
+      'docker compose up --wait',
     );
     await admin.keepReceipt();
     const imageOf = (number: number) => admin.follow(inspect(`orderer${number}`, 'Image'));

@@ -36,13 +36,15 @@ export class Deployment {
   /** Boots these empty machines, and the administrator's with the CLI. A release's package is in /run/package. */
   static async boot(
     names: readonly string[],
-    released?: { readonly version: string; readonly skip: TestContext['skip'] },
+    released?: { readonly versions: readonly string[]; readonly skip: TestContext['skip'] },
   ): Promise<Deployment> {
     const directory = makeGuardedDirectory('cairn-machines-');
     const { path } = directory;
     const tarballs = [await packCli(path)];
     copyFileSync(tarballs[0]!, join(path, PACKAGE));
-    if (released) tarballs.push(await packReleasedCli(released.version, path, released.skip));
+    for (const version of released?.versions ?? []) {
+      tarballs.push(await packReleasedCli(version, path, released!.skip));
+    }
     const machines = await startMachines([...names, administrator], path, tarballs);
     const deployment = new Deployment(machines, names, directory);
     await deployment.installCli();
