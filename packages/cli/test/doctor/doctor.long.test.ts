@@ -19,6 +19,7 @@ import { temporaryFolder } from '@cairn/test/support/folder';
 import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
 import { freePorts } from '@cairn/test/support/ports';
 import { cairn } from '@cairn/test/support/session';
+import { until } from '@cairn/test/support/until';
 import { connectNatsBus } from '@cairn/transport';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { Finding } from '../../src/doctor/finding.ts';
@@ -143,15 +144,20 @@ describe('a NATS cluster', () => {
     return await Promise.all(started);
   }
 
+  async function connectTo({ url }: TestNatsServer) {
+    const bus = await connectNatsBus({
+      servers: [url],
+      name: 'test',
+      credentials: { kind: 'none' },
+    });
+    onTestFinished(() => bus.close());
+    return bus;
+  }
+
   /** Answers service discovery on each server, as an orderer without channels does. */
   async function advertiseOrderers(servers: readonly TestNatsServer[]): Promise<void> {
-    for (const [at, { url }] of servers.entries()) {
-      const bus = await connectNatsBus({
-        servers: [url],
-        name: 'test',
-        credentials: { kind: 'none' },
-      });
-      onTestFinished(() => bus.close());
+    for (const [at, server] of servers.entries()) {
+      const bus = await connectTo(server);
       const metadata = { orderer: `orderer${at + 1}` };
       bus.serve({ version: '0.1.0', description: 'An orderer', metadata, endpoints: [] });
       bus.flush();
@@ -161,7 +167,18 @@ describe('a NATS cluster', () => {
   const checkRoutesOf = async (...servers: TestNatsServer[]) =>
     found(await diagnose('--server', servers.map(({ url }) => url).join(',')), 'routes');
 
-  const isRouted = (server: TestNatsServer) => server.log().includes('Route connection created');
+  /** A server logs a route before the handshake, so only a delivered message shows that it works. */
+  async function untilRouted(from: TestNatsServer, to: TestNatsServer): Promise<void> {
+    const [sender, receiver] = [await connectTo(from), await connectTo(to)];
+    let isDelivered = false;
+    receiver.subscribe('route-check', () => {
+      isDelivered = true;
+    });
+    await until('a message crosses the route', () => {
+      sender.publish('route-check', new Uint8Array(0));
+      return isDelivered;
+    });
+  }
 
   test('is a problem if no server has a route, and must not be recovered', async () => {
     const isolated = () => 'cluster { routes: [] }';
@@ -178,7 +195,7 @@ describe('a NATS cluster', () => {
   test('passes if its servers have routes but advertise no addresses', async () => {
     const quiet = (routes: string) => `cluster { ${routes}, no_advertise: true }`;
     const servers = await startServers(quiet, quiet);
-    await expect.poll(() => servers.every(isRouted), { timeout: 30_000 }).toBe(true);
+    await untilRouted(servers[0]!, servers[1]!);
     await advertiseOrderers(servers);
     expect(await checkRoutesOf(...servers)).toEqual([]);
   });
@@ -190,7 +207,7 @@ describe('a NATS cluster', () => {
     const machines = [{ name: 'orderer1', host: '127.0.0.1', runsNats: true }];
     writeFileSync(clusterDir.machinesFile, JSON.stringify({ machines }));
     writeFileSync(clusterDir.sharedEnvironment, 'NATS_ROUTES=[nats://127.0.0.1:6222]\n');
-    await expect.poll(() => isRouted(listed!) && isRouted(former!), { timeout: 30_000 }).toBe(true);
+    await untilRouted(listed!, former!);
     expect(await checkRoutesOf(listed!)).toMatchObject([
       { state: 'problem', subject: `localhost:${former!.port}` },
     ]);
