@@ -22,9 +22,11 @@ const FILE = Uint8Array.from({ length: 100_000 }, (_, at) => at % 251);
 let server: Server;
 let requested: IncomingMessage[];
 let reply: (request: IncomingMessage, response: ServerResponse) => void;
-const archive = new HttpArchive();
+let archive: HttpArchive;
 
 beforeEach(async () => {
+  // A reader remembers each address, and the next server may get the same port.
+  archive = new HttpArchive();
   requested = [];
   reply = respondWithRange;
   server = createServer((request, response) => {
@@ -250,11 +252,10 @@ describe('an intermediate cache', () => {
   const stored = (headers: Record<string, string>): void => {
     reply = (_, response) => void response.writeHead(200, headers).end(FILE);
   };
-  const reader = new HttpArchive();
   const query = (nonce: string | null): Promise<ArchiveResponse> => {
     const { port } = server.address() as AddressInfo;
     const read = { address: `http://127.0.0.1:${port}`, path: 'place', from: 0, to: 10, nonce };
-    return new Promise((resolve) => reader.read(read, resolve));
+    return new Promise((resolve) => archive.read(read, resolve));
   };
 
   test.each([
