@@ -119,7 +119,14 @@ test.skipIf(!canTrace)(
     const [root, trace] = [realpathSync(cluster.directory), inside('trace.log')];
     const parameters = [...words(), '--blocks-dir', join(root, 'new/blocks')];
     const { serving } = await serve(parameters, ['strace', ...traceOptions(trace)]);
-    const { written, problems } = checkSyncs(readFileSync(trace, 'utf8'), root, false);
+    // Once its marker file exists, the channel appends derived blocks, which need no sync.
+    const lines = readFileSync(trace, 'utf8').split('\n');
+    const joinedAt = lines.findIndex((line) => / rename.*\/cairn-channel"/.test(line));
+    expect(joinedAt).toBeGreaterThan(0);
+    const isDerived = (line: string, at: number) =>
+      at > joinedAt && /\/trial\/(blocks|index)>/.test(line);
+    const base = lines.filter((line, at) => !isDerived(line, at)).join('\n');
+    const { written, problems } = checkSyncs(base, root, false);
     serving.signal('SIGTERM');
     await serving.ended;
     expect(problems).toEqual([]);
