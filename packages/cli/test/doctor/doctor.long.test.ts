@@ -20,7 +20,7 @@ import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-s
 import { freePorts } from '@cairn/test/support/ports';
 import { cairn } from '@cairn/test/support/session';
 import { until } from '@cairn/test/support/until';
-import { connectNatsBus } from '@cairn/transport';
+import { connectNatsBus, probeNatsServer } from '@cairn/transport';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import type { Finding } from '../../src/doctor/finding.ts';
 
@@ -207,11 +207,16 @@ describe('a NATS cluster', () => {
     const machines = [{ name: 'orderer1', host: '127.0.0.1', runsNats: true }];
     writeFileSync(clusterDir.machinesFile, JSON.stringify({ machines }));
     writeFileSync(clusterDir.sharedEnvironment, 'NATS_ROUTES=[nats://127.0.0.1:6222]\n');
+    // Doctor reads the greeting, which a server updates only after it has processed a route change.
+    const isAdvertised = async () =>
+      (await probeNatsServer(listed!.url)).greeting.includes(`"localhost:${former!.port}"`);
     await untilRouted(listed!, former!);
+    await until('the former server is advertised', isAdvertised);
     expect(await checkRoutesOf(listed!)).toMatchObject([
       { state: 'problem', subject: `localhost:${former!.port}` },
     ]);
     await former!.stop();
+    await until('the former server is no longer advertised', async () => !(await isAdvertised()));
     expect(await checkRoutesOf(listed!)).toEqual([]);
   });
 });
