@@ -41,7 +41,12 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
   /** Also collects the browser's errors. */
   async function open(path: string, options: Parameters<Browser['newContext']>[0] = {}) {
     const context: BrowserContext = await browser.newContext(options);
-    onTestFinished(() => context.close());
+    onTestFinished(async () => {
+      // Pages keep polling. A route handler that is still in `route.fetch()` when its context closes
+      // would cause an unhandled rejection, which fails the whole run.
+      for (const each of context.pages()) await each.unrouteAll({ behavior: 'ignoreErrors' });
+      await context.close();
+    });
     const page: Page = await context.newPage();
     const complaints: string[] = [];
     page.on('console', (message) => {
@@ -123,7 +128,6 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const rows = page.locator('.members tr', { hasText: 'forked' });
     await expect.poll(() => rows.locator('th').allTextContents()).toEqual(forked);
     await expect.poll(() => page.locator('.orderer .role', { hasText: 'forked' }).count()).toBe(2);
-    await page.unrouteAll({ behavior: 'ignoreErrors' });
   }, 60_000);
 
   test('recovers soon after its connections are silently dropped', async () => {
