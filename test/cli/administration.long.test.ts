@@ -26,6 +26,12 @@ const noted =
   };
 const [here, done] = [noted(commands.here), noted(commands.done)];
 
+/**
+ * For commands that may wait until their timeout. The timeout also limits the requests that must
+ * succeed before such a command can report the expected cause.
+ */
+const shortTimeout = ['--timeout-ms', '5000'];
+
 function publicKeyOf(seedFile: string): string {
   const seed = orThrow(decodeSeed(readFileSync(seedFile, 'utf8').trim()));
   return encodeKey(nodeCrypto.createSigner(seed).publicKey);
@@ -133,7 +139,7 @@ step('a mistaken name is rejected with a short message', async () => {
     [['add', 'Bad_Name'], 2, /must be lower-case letters/],
   ] as const;
   for (const [words, exitCode, sentence] of mistakes) {
-    const rejected = await here('member', ...words, '-c', 'mychannel', '--timeout-ms', '1000');
+    const rejected = await here('member', ...words, '-c', 'mychannel', ...shortTimeout);
     expect(rejected).toMatchObject({ exitCode, stderr: expect.stringMatching(sentence) });
     expect(rejected.stderr.trim().split('\n')).toHaveLength(1);
   }
@@ -179,7 +185,7 @@ step(
 );
 
 step('a removed orderer deletes its blocks only on request', async () => {
-  const member = ['member', 'leave', 'orderer2', '-c', 'mychannel', '--timeout-ms', '1000'];
+  const member = ['member', 'leave', 'orderer2', '-c', 'mychannel', ...shortTimeout];
   const rejected = await here(...member);
   expect(rejected).toMatchObject({
     exitCode: 1,
@@ -243,8 +249,8 @@ step('settings are shown, edited, compared and applied', async () => {
 step('a frozen channel serves its blocks but accepts no transactions', async () => {
   expect(await done('channel', 'freeze', '-c', 'mychannel')).toMatch(/frozen: false -> true/);
   expect(await done('channel', 'freeze', '-c', 'mychannel')).toMatch(/nothing was changed/);
-  const words = ['submit', '-c', 'mychannel', 'x', '--timeout-ms', '500'];
-  expect(await here(...words)).toMatchObject({
+  const words = ['submit', '-c', 'mychannel', 'x'];
+  expect(await here(...words, ...shortTimeout)).toMatchObject({
     exitCode: 4,
     stderr: expect.stringMatching(/frozen/),
   });
@@ -453,7 +459,7 @@ step('a channel can be removed permanently, which frees its name', async () => {
   const { orderers } = JSON.parse(readFileSync(join(dir, 'cluster.json'), 'utf8'));
   const { name } = orderers[1];
   await done('stop', name, '--force');
-  const waiting = await here(...remove, '--yes', '--timeout-ms', '2000');
+  const waiting = await here(...remove, '--yes', ...shortTimeout);
   expect(waiting).toMatchObject({
     exitCode: 4,
     stderr: expect.stringMatching(new RegExp(`${name} does not know about the removal yet`)),

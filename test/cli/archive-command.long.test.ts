@@ -859,7 +859,8 @@ test('--once waits until the latest blocks are certified, and reports any that a
   expect(Object.keys(contents())).toContain('/blocks/001.p/24');
   channel.grow(3);
   unsigned = 1;
-  const { exitCode, text } = await archive('--timeout-ms', '200');
+  // The timeout also limits each request for blocks, and those requests must succeed.
+  const { exitCode, text } = await archive('--timeout-ms', '4000');
   expect(exitCode).toBe(4);
   expect(text).toContain('A majority of the voters has not signed block 282 yet.');
   expect(Object.keys(contents())).toContain('/blocks/001.p/26');

@@ -16,7 +16,9 @@ const endings = ['SIGTERM', 'SIGKILL'] as const;
 const idOf = (name: string) => cluster.names.indexOf(name) + 1;
 
 beforeAll(async () => {
-  cluster = await startCluster({ orderers: 5 });
+  // The tests assert the leader and the term, so a short pause must not cause an election.
+  const mychannel = 'channel: mychannel\nraft: { electionTicks: 30 }\n';
+  cluster = await startCluster({ orderers: 5, channels: { mychannel } });
   channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
   await channel.submit('before the story');
 });

@@ -12,6 +12,7 @@ import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { attacks, hostileFrames, type Target } from '../support/hostile-frames.ts';
+import { parseMetrics } from '../support/metrics.ts';
 import { until } from '../support/until.ts';
 
 const [to, from, third] = ['orderer1', 'orderer2', 'orderer3'] as const;
@@ -31,14 +32,19 @@ describe("frames of every kind without their sender's signing key", () => {
     const path = join(cluster.directory, 'keys', `${name}.signing.nk`);
     return nodeCrypto.createSigner(orThrow(decodeSeed(readFileSync(path, 'utf8').trim())));
   };
+  /** `cluster.metrics` gives up after two seconds, and a flooded orderer can take longer. */
+  const scrape = async (name: string) =>
+    parseMetrics(await (await fetch(`${cluster.place(name).operations}/metrics`)).text());
   const dropped = async (): Promise<number> => {
     let sum = 0;
-    for (const [sample, value] of (await cluster.metrics(to))!) {
+    for (const [sample, value] of await scrape(to)) {
       if (sample.startsWith('cairn_transport_dropped_total{')) sum += value;
     }
     return sum;
   };
-  const terms = () => cluster.metricOfAll('cairn_raft_term{channel="mychannel"}');
+  const termOf = async (name: string) =>
+    (await scrape(name)).get('cairn_raft_term{channel="mychannel"}')!;
+  const terms = () => Promise.all(cluster.names.map(termOf));
 
   /** Captures the latest genuine frame from the orderer. */
   async function newest(): Promise<AuthenticatedFrame> {
@@ -52,7 +58,9 @@ describe("frames of every kind without their sender's signing key", () => {
   }
 
   beforeAll(async () => {
-    cluster = await startCluster({ orderers: 3 });
+    // On a busy machine, a short pause of the leader must not cause an election.
+    const mychannel = 'channel: mychannel\nraft: { electionTicks: 30 }\n';
+    cluster = await startCluster({ orderers: 3, channels: { mychannel } });
     login = await cluster.bare(from);
     const { http } = cluster.place(to);
     const info = (await (await fetch(`${http}/v1/channels/mychannel`)).json()) as {
@@ -77,7 +85,7 @@ describe("frames of every kind without their sender's signing key", () => {
     '%s have no effect, and are counted',
     async (name) => {
       const [before, droppedBefore] = [await terms(), await dropped()];
-      const term = before.get(to)!;
+      const term = before[cluster.names.indexOf(to)]!;
       let sent = 0;
       const isCounted = async (count: number) => (await dropped()) - droppedBefore >= count;
       const attack = attacks[name]!;

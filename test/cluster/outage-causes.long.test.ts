@@ -16,6 +16,8 @@ import { until } from '../support/until.ts';
 
 const USER = 'web';
 const TIMEOUT_MS = 2_000;
+/** For the first submission, which must succeed even if a process stalls on a busy machine. */
+const FIRST_TIMEOUT_MS = 30_000;
 
 interface Outage {
   readonly name: string;
@@ -154,9 +156,9 @@ test.each(outages)('if $name, the cause is $cause', { timeout: 120_000 }, async 
   const channel = client.channel('mychannel');
   const url = await startGateway(cluster);
   let count = 0;
-  const options = () => ({ id: `payment-${++count}`, timeoutMs: TIMEOUT_MS });
-  const submit = async () => {
-    const headers = { 'Idempotency-Key': options().id, 'Cairn-Timeout-Ms': `${TIMEOUT_MS}` };
+  const submit = async (timeoutMs = TIMEOUT_MS) => {
+    const options = () => ({ id: `payment-${++count}`, timeoutMs });
+    const headers = { 'Idempotency-Key': options().id, 'Cairn-Timeout-Ms': `${timeoutMs}` };
     const [error, response] = await Promise.all([
       channel.submit('pay', options()).then(
         () => null,
@@ -172,7 +174,7 @@ test.each(outages)('if $name, the cause is $cause', { timeout: 120_000 }, async 
     expect(logged && causeOfReply(logged.refusal)).toBe(library);
     return { library, json: logged && (logged.cause ?? logged.code), rest: causeOfReply(reply) };
   };
-  expect(await submit()).toEqual({ library: null, json: null, rest: null });
+  expect(await submit(FIRST_TIMEOUT_MS)).toEqual({ library: null, json: null, rest: null });
   const streams = await Promise.all(
     ['transaction-events', 'events'].map((route) => watchStream(`${url}/${route}`)),
   );

@@ -231,15 +231,16 @@ describe('a server', () => {
     const options = { cert: readFileSync(certFile), key: readFileSync(keyFile) };
     const secure = createSecureServer(options, (request, response) => reply(request, response));
     const port = await listenOnLoopback(secure);
-    // The handshake and the response together take longer than the idle timeout.
-    const distance = await startProxyProcess(`https://127.0.0.1:${port}`, 300);
+    // The handshake and the response together take longer than the idle timeout. A nonce selects the
+    // 5 s timeout, so that each round trip has 2 s to spare on a busy machine.
+    const distance = await startProxyProcess(`https://127.0.0.1:${port}`, 1_300);
     onTestFinished(async () => {
       await distance.close();
       secure.closeAllConnections();
       secure.close();
     });
     const address = distance.url;
-    const range = { path: 'place', from: 0, to: 10, nonce: null };
+    const range = { path: 'place', from: 0, to: 10, nonce: '0af3' };
     const readWith = (reader: HttpArchive): Promise<ArchiveResponse> =>
       new Promise((resolve) => reader.read({ address, ...range }, resolve));
     const trusting = new HttpArchive({ ca: readFileSync(authority.caFile) });

@@ -24,6 +24,10 @@ beforeAll(async () => {
   writer = await bundleChild('writer', directory);
 });
 
+/** A real sync can exceed a short write timeout, which would hide the injected error. */
+const chooseWriteTimeout = (code: string, shortMs: number): string =>
+  `${code.endsWith('WRITE_STALLED') ? shortMs : 30_000}`;
+
 const traced = (data: string, parameters: readonly string[], strace: readonly string[]) =>
   startChild(['strace', '-f', '-qq', ...strace, process.execPath, writer, data, ...parameters])
     .ended;
@@ -63,7 +67,7 @@ describe.skipIf(!canTrace)('a failing disk', () => {
       const data = `${directory}/${name.replaceAll(' ', '-')}`;
       const end = await traced(
         data,
-        ['1000', '3', '400'],
+        ['1000', '3', chooseWriteTimeout(told, 400)],
         ['-e', `inject=${fault}`, '-o', '/dev/null'],
       );
       expect(end.code).toBe(3);
@@ -101,7 +105,7 @@ describe.skipIf(!canTrace)('with a write-ahead log', () => {
       '1000',
       'stop',
       `${1024 * 1024}`,
-      '3000',
+      chooseWriteTimeout(code, 3_000),
     ];
     // strace counts the calls of each thread separately.
     const end = await startChild([...strace, ...program], {

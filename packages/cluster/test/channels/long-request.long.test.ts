@@ -11,7 +11,8 @@ import { requestLong } from '../../src/channels/long-request.ts';
 import type { Connection } from '../../src/connection.ts';
 import { backUp } from '../../src/lifecycle/backup.ts';
 
-const TIMEOUT_MS = 1_500;
+/** A stall of NATS or of this process for most of this time looks like a stopped orderer. */
+const TIMEOUT_MS = 4_000;
 let server: TestNatsServer;
 let bus: Bus;
 beforeAll(async () => {
@@ -57,17 +58,15 @@ test('a request waits for an orderer that works longer than the timeout', async 
 });
 
 test('the wait ends when the process exits, even if another process takes its name', async () => {
-  let next: Bus | null = null;
-  const own = await serveBackups('orderer2', () => {
-    void own.close().then(async () => {
-      next = await serveBackups('orderer2', () => {});
-    });
+  let next: Promise<Bus> | null = null;
+  const own: Bus = await serveBackups('orderer2', () => {
+    next = own.close().then(() => serveBackups('orderer2', () => {}));
   });
   await expect(request('orderer2')).rejects.toMatchObject({
     code: 'NO_ANSWER',
-    message: expect.stringMatching(/^orderer2 stopped or lost its connection .* 1\.5 s/),
+    message: expect.stringMatching(/^orderer2 stopped or lost its connection .* 4 s/),
   });
-  await next!.close();
+  await (await next!).close();
 });
 
 test('an orderer that is paused from the start gets no request, and the wait ends', async () => {
@@ -81,9 +80,11 @@ test('an orderer that is paused from the start gets no request, and the wait end
 
 test('a backup fails if a running orderer has lost the request, but not while it is queued', async () => {
   const own = await serveBackups('orderer4', () => {});
+  // Polls are a second apart, so the backup is queued for longer than the timeout.
+  const queuedPolls = TIMEOUT_MS / 1_000 + 1;
   let polls = 0;
   own.subscribe(subjects.admin('orderer4', 'backup-progress'), ({ reply }) =>
-    own.publish(reply!, utf8(JSON.stringify({ pending: ++polls <= 3 ? 1 : 0 }))),
+    own.publish(reply!, utf8(JSON.stringify({ pending: ++polls <= queuedPolls ? 1 : 0 }))),
   );
   const patient = { bus, subjects, clock: realClock, timeoutMs: TIMEOUT_MS };
   const context = {
@@ -93,6 +94,6 @@ test('a backup fails if a running orderer has lost the request, but not while it
   } as unknown as Administration;
   const backup = backUp({ orderer: 'orderer4', to: undefined, onProgress: () => {} }, context);
   await expect(backup).rejects.toThrow(/the request or its reply was lost/);
-  expect(polls).toBeGreaterThan(4);
+  expect(polls).toBeGreaterThan(queuedPolls + TIMEOUT_MS / 1_000);
   await own.close();
 }, 30_000);

@@ -6,6 +6,8 @@ import { type Bus, connectNatsBus, type RequestOutcome } from '../../src/index.t
 
 const EMPTY = new Uint8Array(0);
 const RESTORE_TIMEOUT_MS = 10_000;
+/** For requests that must succeed. The default is short, because a denied reply never arrives. */
+const REPLY_TIMEOUT_MS = 10_000;
 
 function configurationOf(allowed: string): string {
   const member = { user: 'member', password: 'secret', permissions: { subscribe: [allowed] } };
@@ -41,11 +43,11 @@ async function startServer(allowed: string) {
 
 const ping = (bus: Bus) => new Promise<void>((done) => bus.ping!(done));
 
-const request = (bus: Bus, subject: string) =>
-  new Promise<RequestOutcome>((done) => bus.request(subject, EMPTY, { timeoutMs: 500 }, done));
+const request = (bus: Bus, subject: string, timeoutMs: number) =>
+  new Promise<RequestOutcome>((done) => bus.request(subject, EMPTY, { timeoutMs }, done));
 
-const isServed = async (bus: Bus, subject: string) =>
-  (await request(bus, subject)).kind === 'reply';
+const isServed = async (bus: Bus, subject: string, timeoutMs = 500) =>
+  (await request(bus, subject, timeoutMs)).kind === 'reply';
 
 const serve = (bus: Bus, subject: string, options: { queue?: string } = {}) =>
   bus.subscribe(subject, ({ reply }) => void bus.publish(reply!, EMPTY), options);
@@ -70,7 +72,7 @@ test('a client receives replies again after its inbox was revoked', async () => 
   const { member, sender, allow } = await startServer('>');
   serve(sender, 'work');
   await ping(sender);
-  expect(await isServed(member, 'work')).toBe(true);
+  expect(await isServed(member, 'work', REPLY_TIMEOUT_MS)).toBe(true);
   await allow('other');
   expect(await isServed(member, 'work')).toBe(false);
   await allow('>');
@@ -88,7 +90,9 @@ test('retries cover few subjects until one is accepted, and omit closed ones', a
   expect(countLogged('Subscription Violation')).toBeLessThan(202 + 40);
   await allow('work.*');
   await until('the member serves', () => isServed(sender, 'work.199'), RESTORE_TIMEOUT_MS);
-  const served = await Promise.all(subjects.map((subject) => isServed(sender, subject)));
+  const served = await Promise.all(
+    subjects.map((subject) => isServed(sender, subject, REPLY_TIMEOUT_MS)),
+  );
   expect(served).toEqual(subjects.map(() => true));
   expect(await isServed(sender, 'work.closed')).toBe(false);
   expect(errors).toHaveLength(202);

@@ -93,7 +93,9 @@ test('reconnects if the server sends bytes that are not valid NATS', async () =>
 });
 
 test('a connection that is still receiving messages is not considered dead', async () => {
-  const server = await startNatsServer();
+  // The server's write of the backlog blocks for nine seconds. At the default deadline of ten
+  // seconds, the server would disconnect the client as a slow consumer.
+  const server = await startNatsServer({ configuration: 'write_deadline: "60s"\n' });
   cleanups.push(() => server.stop());
   const bus = await connectNatsBus({
     servers: [server.url],
