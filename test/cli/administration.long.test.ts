@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { shellCommandsIn } from '../docs/shell-commands.ts';
 import { story } from '../docs/story.ts';
-import { cairnHere } from '../support/command.ts';
+import { cairnHere, shortTimeout } from '../support/command.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { anyFreePorts, commandsIn } from './support.ts';
 
@@ -25,12 +25,6 @@ const noted =
     return command(...words);
   };
 const [here, done] = [noted(commands.here), noted(commands.done)];
-
-/**
- * For commands that may wait until their timeout. The timeout also limits the requests that must
- * succeed before such a command can report the expected cause.
- */
-const shortTimeout = ['--timeout-ms', '5000'];
 
 function publicKeyOf(seedFile: string): string {
   const seed = orThrow(decodeSeed(readFileSync(seedFile, 'utf8').trim()));

@@ -16,7 +16,7 @@ import { text } from 'node:stream/consumers';
 import { run, terminalOn } from '@cairn/cli';
 import { connect, nkeyAuthenticator } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { cairn, cairnHere, cairnProgram } from '../support/command.ts';
+import { cairn, cairnHere, cairnProgram, shortTimeout } from '../support/command.ts';
 import { until } from '../support/until.ts';
 import { isAlive, type LocalCluster, startLocalCluster } from './support.ts';
 
@@ -595,7 +595,7 @@ describe('errors', () => {
 
 /** The only running orderer cannot know whether its blocks and settings are the latest ones. */
 async function expectNoGuessesWithoutLeader(tokenFile: string): Promise<void> {
-  const options = ['-c', 'mychannel', '--timeout-ms', '1500'];
+  const options = ['-c', 'mychannel', ...shortTimeout];
   const archive = join(dirname(cluster.dir), 'archive');
   const commands = [
     ...[
@@ -613,7 +613,7 @@ async function expectNoGuessesWithoutLeader(tokenFile: string): Promise<void> {
     });
     expect(stderr).not.toContain('Following');
   }
-  const removal = await cluster.run(['orderer', 'remove', 'orderer1', '--timeout-ms', '1500']);
+  const removal = await cluster.run(['orderer', 'remove', 'orderer1', ...shortTimeout]);
   expect(removal).toMatchObject({ exitCode: 4, stderr: expect.stringContaining('no leader') });
   expect(results[0]!.stdout).toContain('maxTransactions');
   expect(results.at(-1)!.stderr).toMatch(/Archived [1-9]/);

@@ -3,7 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { cairnProgram } from '../support/command.ts';
+import { cairnProgram, shortTimeout } from '../support/command.ts';
 import { settled } from '../support/settled.ts';
 import { type LocalCluster, startLocalCluster } from './support.ts';
 
@@ -79,8 +79,8 @@ describe('submit --lines', () => {
     const paused = cluster.clusterJson().orderers.slice(1);
     for (const { pid } of paused) process.kill(pid!, 'SIGSTOP');
     const [unsure, cut] = await Promise.all([
-      submit(unasked, '--timeout-ms', '1500'),
-      cluster.run([...piped, '--timeout-ms', '1500'], { input }),
+      submit(unasked, ...shortTimeout),
+      cluster.run([...piped, ...shortTimeout], { input }),
     ]).finally(() => {
       for (const { pid } of paused) process.kill(pid!, 'SIGCONT');
     });
@@ -94,7 +94,7 @@ describe('submit --lines', () => {
     const command = /cairn (submit --channel audit --lines \S+ .*)\n$/.exec(cut.stderr)?.[1] ?? '';
     expect(command).toMatch(/ --id-prefix paused/);
     await settled(cluster.dir);
-    const words = command.replace(/--timeout-ms 1500|--dir \S+/g, '').trim();
+    const words = command.replace(/--timeout-ms \d+|--dir \S+/g, '').trim();
     const { exitCode } = await cluster.run(words.split(/ +/), { input });
     expect(exitCode).toBe(0);
     expect(await payloadsOf('audit', 'paused')).toEqual(content.toSorted());

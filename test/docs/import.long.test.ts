@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { commandsIn, type LocalCluster, startLocalCluster } from '../cli/support.ts';
-import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
+import { cairnProgram, environmentWithoutSettings, shortTimeout } from '../support/command.ts';
 import { shellCommandsIn } from './shell-commands.ts';
 
 let cluster: LocalCluster;
@@ -115,7 +115,7 @@ test('a preview applies the size limit to the byte, with and without a signature
 
 test('an import and its preview report a frozen channel', async () => {
   await done('channel', 'freeze', '-c', 'mychannel');
-  const run = (...options: string[]) => submit(['a 1', 'a 2'], '--timeout-ms', '2000', ...options);
+  const run = (...options: string[]) => submit(['a 1', 'a 2'], ...shortTimeout, ...options);
   const results = [await run('--dry-run'), await run(), await run('--unordered')];
   const json = await run('--json');
   await done('channel', 'unfreeze', '-c', 'mychannel');

@@ -18,7 +18,7 @@ import { promisify } from 'node:util';
 import { connect } from '@cairn/client';
 import { afterAll, beforeAll, describe, expect } from 'vitest';
 import { type ClusterJson, commandsIn } from '../cli/support.ts';
-import { cairnProgram, environmentWithoutSettings } from '../support/command.ts';
+import { cairnProgram, environmentWithoutSettings, shortTimeout } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { findNatsServer } from '../support/nats-server.ts';
 import { freePorts } from '../support/ports.ts';
@@ -385,7 +385,7 @@ describe.skipIf(!hasOpenSsl)('in the guide', () => {
       'x',
     );
     expect(late.stdout).toContain('NOT_A_WRITER');
-    const limits = ['-c', 'trade', '--timeout-ms', '2000'];
+    const limits = ['-c', 'trade', ...shortTimeout];
     const [read, write] = await Promise.all([
       as('initech').here('fetch', '--id', 'afterward', ...limits),
       as('initech').here('submit', '--author', 'initech-shop', '--id', 'intruder', 'x', ...limits),

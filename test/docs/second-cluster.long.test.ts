@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { commandsIn } from '../cli/support.ts';
 import { makeAuthority } from '../support/authority.ts';
+import { shortTimeout } from '../support/command.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { freePorts } from '../support/ports.ts';
 
@@ -31,7 +32,7 @@ test('a third organization reads every channel of its cluster, but none of a sec
   const add = (party: Party, other: Party) =>
     party.done('organization', 'add', other.file, '--yes');
   const fetchPrice = (party: Party, channel: string) =>
-    party.here('fetch', 'price', '-c', channel, '--timeout-ms', '2000');
+    party.here('fetch', 'price', '-c', channel, ...shortTimeout);
 
   const [acme, initech] = [await setUp('acme', 'acme'), await setUp('initech', 'initech')];
   const [acme2, globex2] = [await setUp('acme2', 'acme'), await setUp('globex2', 'globex')];

@@ -99,3 +99,10 @@ export async function cairnHere(
   const exitCode = await run(words, { terminal, signal });
   return { exitCode, stdout: stdout.join(''), stderr: stderr.join('') };
 }
+
+/**
+ * The option for a command that is expected to wait until its timeout, and then to name the cause.
+ * The timeout also limits the requests that reveal the cause, so it must outlast a stall of a busy
+ * machine.
+ */
+export const shortTimeout = ['--timeout-ms', '5000'] as const;
