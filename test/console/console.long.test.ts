@@ -99,8 +99,13 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     onTestFinished(async () => void (await cluster.run(['channel', 'unfreeze', '-c', 'audit'])));
     await page.locator('.health.bad', { hasText: 'Unavailable: Frozen' }).waitFor();
     const { stdout } = await cluster.run(['status', '-c', 'audit', '--json']);
-    const [{ message, nextStep }] = JSON.parse(stdout).channels[0].problems;
-    expect(await page.locator('.problems').textContent()).toContain(`${message}${nextStep}`);
+    // The CLI and the page run separate surveys, and either one can include a transient problem.
+    const { message, nextStep } = JSON.parse(stdout).channels[0].problems.find(
+      ({ code }: { code: string }) => code === 'FROZEN',
+    );
+    await expect
+      .poll(() => page.locator('.problems').textContent())
+      .toContain(`${message}${nextStep}`);
     expect(await violationsIn(page)).toEqual([]);
     await page.goto(`${url}/channels`);
     await page.locator('.health.bad', { hasText: '1 unavailable, 1 healthy' }).waitFor();
@@ -122,9 +127,10 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     });
     await show();
     await page.locator('.problems', { hasText: problems[0]!.message }).waitFor();
-    expect(await page.locator('.problems .quiet').allTextContents()).toEqual(
-      problems.map(({ nextStep }) => nextStep),
-    );
+    // The page hides these problems while it is waiting for the gateway.
+    await expect
+      .poll(() => page.locator('.problems .quiet').allTextContents())
+      .toEqual(problems.map(({ nextStep }) => nextStep));
     const rows = page.locator('.members tr', { hasText: 'forked' });
     await expect.poll(() => rows.locator('th').allTextContents()).toEqual(forked);
     await expect.poll(() => page.locator('.orderer .role', { hasText: 'forked' }).count()).toBe(2);
@@ -198,9 +204,11 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
   test("fits the longest role name inside its orderer's circle", async () => {
     const { page, show } = await open('/channels/mychannel/cluster');
     await show();
-    await page.locator('.orderer.follower').first().waitFor();
+    // Roles can change at any time, so use any orderer but the leader, whose label is lower.
+    const selector = '.orderer:not(.leader)';
+    await page.locator(selector).first().waitFor();
     const [text, room] = await page.evaluate<[number, number]>(`(() => {
-      const orderer = document.querySelector('.orderer.follower');
+      const orderer = document.querySelector('${selector}');
       orderer.setAttribute('class', 'orderer pre-candidate');
       const role = orderer.querySelector('.role');
       role.textContent = 'pre-candidate';
@@ -371,16 +379,17 @@ describe.skipIf(!hasChromium).sequential('the console', () => {
     const { page, show } = await open('/channels/mychannel/cluster');
     await show();
     const blocks = page.getByRole('heading', { name: /^Blocks/ });
-    const certified = blocks.filter({ hasText: /\d+ so far, \d+ certified by a majority/ });
-    await certified.waitFor();
-    const height = /(\d+) certified/.exec((await certified.textContent())!)![1];
+    // The certified height can still rise until it covers the last block.
+    const { height } = await settled(cluster.dir);
+    const certified = ` ${height} so far, ${height} certified by a majority`;
+    await blocks.filter({ hasText: certified }).waitFor();
     await page.route('**/log/**/update/**', async (route) => {
       const response = await route.fetch();
       const body = (await response.text()).replace(/(\ncairn\/.*\n)\d+\n/, '$1999999\n');
       await route.fulfill({ response, body });
     });
     await page.getByRole('alert').filter({ hasText: 'failed verification' }).waitFor();
-    expect(await blocks.textContent()).toContain(`, ${height} certified by a majority`);
+    expect(await blocks.textContent()).toContain(certified);
   }, 60_000);
 
   test('recovers automatically when the gateway reconnects to NATS', async () => {
