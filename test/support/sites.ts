@@ -9,6 +9,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ClusterOptions, makeCluster, type TestCluster } from './cluster.ts';
 import { type GuardedProcess, startGuarded } from './guarded-process.ts';
+import { countPeers, readMonitor, waitForAllRoutes } from './nats-monitor.ts';
 import { findNatsServer } from './nats-server.ts';
 import { freePorts } from './ports.ts';
 import { startTcpProxy, type TcpProxy } from './tcp-proxy.ts';
@@ -85,7 +86,7 @@ export class Sites {
       }
     }
     await Promise.all(names.map((name) => this.startServer(name)));
-    await this.waitForMesh();
+    await waitForAllRoutes([...this.#ports.values()].map(({ monitoring }) => monitoring));
   }
 
   others(...sites: readonly string[]): string[] {
@@ -187,24 +188,15 @@ export class Sites {
   }
 
   /** Returns the number of servers to which a site's server has routes, or null without a reply. */
-  async countRoutes(site: string): Promise<number | null> {
-    const reply = await this.#monitor<{ routes?: { remote_id: string }[] }>(site, 'routez');
-    return reply && new Set((reply.routes ?? []).map((route) => route.remote_id)).size;
+  countRoutes(site: string): Promise<number | null> {
+    return countPeers(this.#ports.get(site)!.monitoring);
   }
 
   /** Returns the sorted names of the connections to a site's server. */
   async connections(site: string): Promise<string[]> {
-    const reply = await this.#monitor<{ connections?: { name?: string }[] }>(site, 'connz');
+    const { monitoring } = this.#ports.get(site)!;
+    const reply = await readMonitor<{ connections?: { name?: string }[] }>(monitoring, 'connz');
     return (reply?.connections ?? []).map(({ name = '' }) => name).sort();
-  }
-
-  async #monitor<Reply>(site: string, path: string): Promise<Reply | null> {
-    const url = `http://127.0.0.1:${this.#ports.get(site)!.monitoring}/${path}`;
-    try {
-      return (await (await fetch(url, { signal: AbortSignal.timeout(2_000) })).json()) as Reply;
-    } catch {
-      return null;
-    }
   }
 
   async waitForMesh(): Promise<void> {

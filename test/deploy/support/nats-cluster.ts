@@ -6,6 +6,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { checkout } from '../../docs/checkout.ts';
 import { type GuardedProcess, startGuarded } from '../../support/guarded-process.ts';
+import { countPeers, waitForAllRoutes } from '../../support/nats-monitor.ts';
 import { findNatsServer } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 import { composeServices } from './compose.ts';
@@ -51,6 +52,7 @@ export async function startNatsCluster(
   const started = new Map<string, GuardedProcess>();
   for (const place of options.places) started.set(place.name, await startServer(place, options));
   await Promise.all(options.places.map((place) => untilConnected(place, options)));
+  await waitForAllRoutes(options.places.map(({ monitoringPort }) => monitoringPort));
   return started;
 }
 
@@ -93,19 +95,9 @@ export const logOf = ({ name }: NatsPlace, { directory }: NatsClusterOptions): s
   readFileSync(join(directory, `${name}.log`), 'utf8');
 
 export async function untilConnected(place: NatsPlace, options: NatsClusterOptions) {
-  const isConnected = async () => (await countPeers(place)) === options.places.length - 1;
+  const isConnected = async () =>
+    (await countPeers(place.monitoringPort)) === options.places.length - 1;
   await until(`${place.name} has routes to the other servers`, isConnected).catch((cause) => {
     throw new Error(`${place.name} logged:\n${logOf(place, options)}`, { cause });
   });
-}
-
-/** Returns the number of servers to which this server has routes, or null if it does not respond. */
-async function countPeers({ monitoringPort }: NatsPlace): Promise<number | null> {
-  try {
-    const response = await fetch(`http://127.0.0.1:${monitoringPort}/routez`);
-    const { routes } = (await response.json()) as { routes?: { remote_id: string }[] };
-    return new Set((routes ?? []).map((route) => route.remote_id)).size;
-  } catch {
-    return null;
-  }
 }
