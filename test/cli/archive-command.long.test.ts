@@ -36,7 +36,7 @@ import {
   subjectsOf,
 } from '@cairn/transport';
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from 'vitest';
-import { cairnHere } from '../support/command.ts';
+import { cairnHere, shortTimeout } from '../support/command.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { startGuarded } from '../support/guarded-process.ts';
 import { listenDuringTest } from '../support/listen.ts';
@@ -859,8 +859,7 @@ test('--once waits until the latest blocks are certified, and reports any that a
   expect(Object.keys(contents())).toContain('/blocks/001.p/24');
   channel.grow(3);
   unsigned = 1;
-  // The timeout also limits each request for blocks, and those requests must succeed.
-  const { exitCode, text } = await archive('--timeout-ms', '4000');
+  const { exitCode, text } = await archive(...shortTimeout);
   expect(exitCode).toBe(4);
   expect(text).toContain('A majority of the voters has not signed block 282 yet.');
   expect(Object.keys(contents())).toContain('/blocks/001.p/26');

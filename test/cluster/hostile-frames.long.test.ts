@@ -12,7 +12,6 @@ import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { attacks, hostileFrames, type Target } from '../support/hostile-frames.ts';
-import { parseMetrics } from '../support/metrics.ts';
 import { until } from '../support/until.ts';
 
 const [to, from, third] = ['orderer1', 'orderer2', 'orderer3'] as const;
@@ -32,19 +31,14 @@ describe("frames of every kind without their sender's signing key", () => {
     const path = join(cluster.directory, 'keys', `${name}.signing.nk`);
     return nodeCrypto.createSigner(orThrow(decodeSeed(readFileSync(path, 'utf8').trim())));
   };
-  /** `cluster.metrics` gives up after two seconds, and a flooded orderer can take longer. */
-  const scrape = async (name: string) =>
-    parseMetrics(await (await fetch(`${cluster.place(name).operations}/metrics`)).text());
   const dropped = async (): Promise<number> => {
     let sum = 0;
-    for (const [sample, value] of await scrape(to)) {
+    for (const [sample, value] of (await cluster.metrics(to))!) {
       if (sample.startsWith('cairn_transport_dropped_total{')) sum += value;
     }
     return sum;
   };
-  const termOf = async (name: string) =>
-    (await scrape(name)).get('cairn_raft_term{channel="mychannel"}')!;
-  const terms = () => Promise.all(cluster.names.map(termOf));
+  const terms = () => cluster.metricOfAll('cairn_raft_term{channel="mychannel"}');
 
   /** Captures the latest genuine frame from the orderer. */
   async function newest(): Promise<AuthenticatedFrame> {
@@ -85,7 +79,7 @@ describe("frames of every kind without their sender's signing key", () => {
     '%s have no effect, and are counted',
     async (name) => {
       const [before, droppedBefore] = [await terms(), await dropped()];
-      const term = before[cluster.names.indexOf(to)]!;
+      const term = before.get(to)!;
       let sent = 0;
       const isCounted = async (count: number) => (await dropped()) - droppedBefore >= count;
       const attack = attacks[name]!;

@@ -42,6 +42,8 @@ export interface LogLine {
 }
 
 const readyTimeoutMs = 60_000;
+/** Only a bound against hangs: a flooded orderer can take seconds to respond. */
+const scrapeTimeoutMs = 15_000;
 
 /**
  * The current CLI runs in this process, which is faster. Other releases need a separate process.
@@ -277,11 +279,11 @@ export class TestCluster {
     }
   }
 
-  /** Returns null if there is no response. */
+  /** Returns null if the orderer is paused or not listening. A slow orderer is not left out. */
   async metrics(name: string): Promise<Samples | null> {
     if (this.#paused.has(this.#orderer(name).current)) return null;
     try {
-      return await this.#orderer(name).metrics(AbortSignal.timeout(2_000));
+      return await this.#orderer(name).metrics(AbortSignal.timeout(scrapeTimeoutMs));
     } catch {
       return null;
     }
