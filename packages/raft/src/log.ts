@@ -192,7 +192,8 @@ export class RaftLog {
   #read(low: Index, high: Index, bytesMax: number): readonly Entry[] | null {
     const entries = this.#reader.entries(low, high, bytesMax);
     if (entries === null) {
-      assert(low <= this.#applied, `entry ${low} cannot be read and is not applied`);
+      // `#applied` trails the host while a batch's configurations take effect, which can send appends.
+      assert(low <= this.#applying, `entry ${low} cannot be read and was not handed to the host`);
       return null;
     }
     assert(

@@ -235,8 +235,8 @@ export interface RaftOptions extends RaftTicks {
 export interface EntryReader {
   /**
    * Returns entries in [low, high): at least one, and as many more as fit in `bytesMax`. Returns
-   * null if the entry at `low` cannot be read. Null is allowed only for entries that are already
-   * applied, because the core needs those only to replicate them.
+   * null if the entry at `low` cannot be read. Null is allowed only for entries that `take` has
+   * returned as committed, because the core needs those only to replicate them.
    */
   entries(low: Index, high: Index, bytesMax: number): readonly Entry[] | null;
 }

@@ -92,3 +92,9 @@ function check(solo: Solo, model: Model): void {
   expect(node.log).toBe(stored.join(' '));
   expect(node.applied.length).toBe(model.commit);
 }
+
+test('the host must not postpone reading an entry that it has not taken yet', () => {
+  const solo = new Solo({ terms: [1, 1], commit: 2 });
+  solo.node.unreadableUpTo = 1;
+  expect(() => solo.drain()).toThrow('entry 1 cannot be read');
+});

@@ -25,6 +25,29 @@ describe('membership changes', () => {
     expect(net.core(1).commit).toBe(3);
   });
 
+  test('a new leader adds a member even if the host postpones reading the rest of the batch', () => {
+    const solo = new Solo();
+    const addition = {
+      index: index(1),
+      term: term(1),
+      kind: 'config',
+      data: change('l4'),
+    } as const;
+    solo.step(append(2, 1, { entries: [addition] }));
+    solo.lead();
+    solo.node.slowApply = true;
+    solo.step(acknowledged(2, 2, 2));
+    // The host has applied the configuration and the no-op, and reports both at once.
+    solo.node.unreadableUpTo = 2;
+    solo.core.applied(index(2));
+    expect(solo.core.conf.learners).toEqual([4]);
+    const toLearner = () => brief(solo.drain().filter(({ to }) => to === 4));
+    expect(toLearner()).toEqual([]);
+    solo.node.unreadableUpTo = 0;
+    solo.core.readable();
+    expect(toLearner()).toEqual(['4<append 1/1 [2/2] commit 2']);
+  });
+
   test('a learner is added, promoted, and can win [AddLearner, LearnerPromotion]', () => {
     const net = network(1, 2);
     net.campaign(1);

@@ -186,6 +186,8 @@ export class Node {
   /** With a slow disk, writes stay pending until `flush`. */
   slowDisk = false;
   slowApply = false;
+  /** The reader returns null for the entries up to this index, as a host does to postpone a read. */
+  unreadableUpTo = 0;
   /** A copy of the configuration that advances with `applied`, as the host would keep it. */
   readonly #options: NodeOptions;
   readonly #seed: number;
@@ -204,6 +206,7 @@ export class Node {
     return new RaftCore(this.#options, initOf(this.disk), {
       reader: {
         entries: (low, high, bytesMax) => {
+          if (low <= this.unreadableUpTo) return null;
           const found = this.disk.entries.filter((e) => e.index >= low && e.index < high);
           let sum = 0;
           const end = found.findIndex((e, at) => {

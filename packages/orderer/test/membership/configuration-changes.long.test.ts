@@ -3,9 +3,18 @@
  * members.
  */
 import type { Member } from '@cairn/ledger';
-import { describe, expect, test } from 'vitest';
+import { RaftCore } from '@cairn/raft';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { RequestSlices } from '../../src/resources/request-slices.ts';
 import { MemoryCluster, subjects } from '../support/memory-cluster.ts';
-import { changeMembers } from '../support/removal.ts';
+import {
+  awaitVoters,
+  changeMembers,
+  followerIn,
+  NAMES,
+  remove,
+  started,
+} from '../support/removal.ts';
 import { changeTo } from '../support/settings.ts';
 
 const submit = subjects.submit('mychannel');
@@ -21,6 +30,20 @@ function problems(cluster: MemoryCluster) {
 
 function configsOf(cluster: MemoryCluster) {
   return cluster.alive.map((node) => cluster.channelOf(node.name).config);
+}
+
+/** Virtual time stands still while code runs, so a time slice would otherwise never end. */
+function endSlicesWhileApplying(): void {
+  const { applied } = RaftCore.prototype;
+  vi.spyOn(RaftCore.prototype, 'applied').mockImplementation(function (this: RaftCore, index) {
+    const hasTime = vi.spyOn(RequestSlices.prototype, 'hasTime').mockReturnValue(false);
+    try {
+      applied.call(this, index);
+    } finally {
+      hasTime.mockRestore();
+    }
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
 }
 
 describe('a change of batch settings', () => {
@@ -40,6 +63,27 @@ describe('a change of batch settings', () => {
 });
 
 describe('a membership change', () => {
+  test('is completed by a new leader that is too busy to read its log', () => {
+    const cluster = started(7, ['mychannel']);
+    const leader = cluster.awaitLeader();
+    const joining = followerIn(cluster);
+    const member = cluster.channelOf(leader).config.members.find(({ name }) => name === joining)!;
+    remove(cluster, joining);
+    changeMembers(cluster, (members) => [...members, member]);
+    const followers = NAMES.filter((name) => name !== leader && name !== joining);
+    const hasUncommittedNode = (name: string): boolean => {
+      const { membership, config } = cluster.channelOf(name);
+      return membership.nodeNamed(joining) !== null && config.nodes.length < NAMES.length;
+    };
+    expect(cluster.world.runUntil(() => followers.every(hasUncommittedNode), 10_000)).toBe(true);
+    cluster.kill(leader);
+
+    endSlicesWhileApplying();
+    cluster.world.runFor(5_000);
+    expect(problems(cluster)).toEqual([null, null, null]);
+    awaitVoters(cluster, NAMES);
+  });
+
   test('does not complete during a leadership transfer, and completes once the transfer is aborted', () => {
     const cluster = new MemoryCluster({ seed: 6, orderers: 3 });
     cluster.start();
