@@ -16,7 +16,14 @@ import { STUCK_FILE } from './report.js';
  */
 const LIMIT_MINUTES = process.env.CAIRN_CAMPAIGN === 'full' ? 240 : 20;
 
-const EARLY_ERROR_CHARACTERS_MAX = 3_000;
+const EARLY_ERROR_CHARACTERS_MAX = 20_000;
+
+/** Keeps both ends, because a failed procedure reports its steps first and its cause last. */
+function abridge(text) {
+  if (text.length <= EARLY_ERROR_CHARACTERS_MAX) return text;
+  const half = EARLY_ERROR_CHARACTERS_MAX / 2;
+  return `${text.slice(0, half)}\n[...]\n${text.slice(-half)}`;
+}
 
 const logsOf = (file) => join(process.env.TEST_LOGS_ROOT, relative(process.cwd(), file));
 
@@ -48,7 +55,7 @@ export default class Supervisor {
     // Vitest reports errors only at the end of a run, which may be an hour away.
     if (process.env.CAIRN_TESTS !== 'long') return;
     for (const { message, diff = '' } of test.result().errors ?? []) {
-      const error = `${message}\n${diff}`.slice(0, EARLY_ERROR_CHARACTERS_MAX);
+      const error = abridge(`${message}\n${diff}`);
       process.stdout.write(`\nFAILING: ${test.fullName}\n${error}\n`);
     }
   }

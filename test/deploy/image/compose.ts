@@ -9,7 +9,7 @@ import { temporaryFolder } from '../../support/folder.ts';
 import { type Engine, startEngine } from '../support/engine.ts';
 import { commandsIn, yamlIn } from '../support/manual.ts';
 import { imageArchive } from './build.ts';
-import { Administrator, STEP_TIMEOUT_MS, testProcedures } from './procedures.ts';
+import { Administrator, SHOW_ERRORS, STEP_TIMEOUT_MS, testProcedures } from './procedures.ts';
 
 const PREVIOUS_RELEASE = earlierMinorReleases.at(-1)!;
 const MEMORY_LIMIT_BYTES = 2 * 1024 ** 3;
@@ -34,7 +34,7 @@ export function testCompose(): void {
         ['mkdir -p deploy/compose; cd deploy/compose', ...setup, script].join('\n'),
       );
     },
-    showLogs: 'docker ps --all; docker compose logs --tail 8',
+    showLogs: `docker ps --all; docker compose logs --tail 8; docker compose logs | ${SHOW_ERRORS}`,
     asAdministrator: (script) => `docker compose run --rm --entrypoint sh admin -ec '${script}'`,
     probe: (number, path) => `curl -fso /dev/null http://127.0.0.1:${9100 + number}/${path}`,
     createChannels: 'docker compose run --rm --no-deps founding',

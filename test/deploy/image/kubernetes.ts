@@ -7,7 +7,13 @@ import { kubectl } from '../../support/programs.ts';
 import { type Machines, startMachines } from '../support/machines.ts';
 import { commandsIn } from '../support/manual.ts';
 import { imageDirectory } from './build.ts';
-import { Administrator, blocksIn, STEP_TIMEOUT_MS, testProcedures } from './procedures.ts';
+import {
+  Administrator,
+  blocksIn,
+  SHOW_ERRORS,
+  STEP_TIMEOUT_MS,
+  testProcedures,
+} from './procedures.ts';
 
 const numbers = [1, 2, 3];
 const apply = 'kubectl apply --server-side --kustomize .';
@@ -27,7 +33,7 @@ export function testKubernetes(): void {
     ordererCount: numbers.length,
     cluster: 'cluster',
     run: (script) => machines.run('administrator', `${prelude}\n${script}`),
-    showLogs: 'tail -n 8 /mnt/*.log',
+    showLogs: `tail -n 8 /mnt/*.log; cat /mnt/*.log | ${SHOW_ERRORS}`,
     asAdministrator: (script) => script,
     probe: (number, path) => `curl -fso /dev/null http://orderer${number}:9100/${path}`,
     createChannels: 'kubectl create job found-channels --from cronjob/found-channels',

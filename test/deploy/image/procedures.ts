@@ -6,6 +6,9 @@ import { commandsIn } from '../support/manual.ts';
 
 export const STEP_TIMEOUT_MS = 900_000;
 
+/** Filters the orderers' logs. An error that stopped one channel may be far from their end. */
+export const SHOW_ERRORS = `grep '"level":[56]0' | tail -n 20`;
+
 export const blocksIn = (anchor: string): string[] => commandsIn(`containers.md#${anchor}`);
 
 /** Except for the first four, the members are shell commands. */
