@@ -38,7 +38,11 @@ describe("frames of every kind without their sender's signing key", () => {
     }
     return sum;
   };
-  const terms = () => cluster.metricOfAll('cairn_raft_term{channel="mychannel"}');
+  const terms = async () => {
+    const byName = await cluster.metricOfAll('cairn_raft_term{channel="mychannel"}');
+    expect(byName.size, 'every orderer responds').toBe(cluster.names.length);
+    return byName;
+  };
 
   /** Captures the latest genuine frame from the orderer. */
   async function newest(): Promise<AuthenticatedFrame> {

@@ -279,7 +279,7 @@ export class TestCluster {
     }
   }
 
-  /** Returns null if the orderer is paused or not listening. A slow orderer is not left out. */
+  /** Returns null if the orderer is paused, is not listening, or hangs for `scrapeTimeoutMs`. */
   async metrics(name: string): Promise<Samples | null> {
     if (this.#paused.has(this.#orderer(name).current)) return null;
     try {
