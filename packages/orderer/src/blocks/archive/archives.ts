@@ -119,8 +119,9 @@ export class Archives {
   }
 
   read(wanted: WantedBlocks, done: (found: ArchiveResult) => void): void {
-    const available = this.#addresses.filter((each) => this.#backoffOf(each) === null);
-    const skipped = this.#addresses.flatMap((each) => this.#backoffOf(each)?.why ?? []);
+    const backoffs = this.#addresses.map((each) => this.#backoffOf(each));
+    const available = this.#addresses.filter((_, at) => backoffs[at] === null);
+    const skipped = backoffs.flatMap((backoff) => backoff?.why ?? []);
     this.#readFrom(available, wanted, skipped, done);
   }
 
