@@ -49,7 +49,7 @@ test("viewers receive the orderers' events, except malformed ones", async () => 
 
 test('a viewer can start watching while the channel has no leader', async () => {
   served = await serveGateway();
-  const info = { ...infoOf('mychannel', 'ab'.repeat(32)), leader: null, role: 'follower' };
+  const info = { ...infoOf('mychannel', 'ab'.repeat(32)), leader: null, state: 'follower' };
   respondOn(served.orderers, subjects.info('mychannel'), () => info);
   const { status, body } = await fetch(`${served.url}/mychannel/live`);
   await body!.cancel();
