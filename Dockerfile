@@ -7,7 +7,7 @@
 #
 # test/deploy/image.long.test.ts builds this file, and runs a cluster from the image.
 
-ARG NODE_IMAGE=node:24.22.2-bookworm-slim
+ARG NODE_IMAGE=node:26.15.1-bookworm-slim
 
 FROM ${NODE_IMAGE} AS manifests
 WORKDIR /build

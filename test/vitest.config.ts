@@ -55,7 +55,7 @@ const fromSource = {
 const modules: TestProjectInlineConfiguration =
   selection === undefined ? fromSource : { plugins: [builtModules(root)] };
 
-// From Node.js 22 on, the workers and their child processes share compiled code.
+// The workers and their child processes share compiled code.
 process.env.NODE_COMPILE_CACHE ??= join(root, 'node_modules', '.cache', 'node');
 
 /** Tests allocate many short-lived objects and buffers, and all cores are already busy. */
@@ -63,9 +63,7 @@ const engineFlags = [
   '--max-semi-space-size=32',
   '--no-parallel-scavenge',
   // Without this flag, every 64 MiB of new buffers triggers a collection of the whole heap.
-  ...(Number.parseInt(process.versions.node, 10) >= 24
-    ? ['--external-memory-accounted-in-global-limit']
-    : []),
+  '--external-memory-accounted-in-global-limit',
 ];
 
 export default defineConfig({
@@ -74,6 +72,10 @@ export default defineConfig({
     setupFiles: ['test/runner/setup.ts'],
     ...(selection === 'long' && { sequence: { sequencer: SlowestFirst } }),
     server: { deps: { external: [/\/dist\/.*\.js$/] } },
+    // The cache is keyed by a file's content, so it cannot tell how its imports were resolved.
+    fsModuleCache: selection === undefined,
+    // Clearing before each test would also erase the calls of tests that run concurrently.
+    clearMocks: false,
     execArgv: engineFlags,
     env: {
       // The temporary directory is behind a symbolic link on macOS, and tests compare paths.
@@ -91,24 +93,19 @@ export default defineConfig({
     projects: [
       {
         // These files share worker processes, because loading the modules takes longer than most tests.
-        extends: true,
         ...modules,
         test: {
           name: 'sharing',
           include: all,
           exclude: [...ignored, ...isolated],
           isolate: false,
-          // Caches transformed sources in node_modules, keyed by their content.
-          experimental: { fsModuleCache: selection === undefined },
         },
       },
       {
-        extends: true,
         ...modules,
         test: { name: 'alone', include: isolated, exclude: [...ignored, ...spying] },
       },
       {
-        extends: true,
         ...fromSource,
         test: { name: 'from source', include: spying, exclude: ignored },
       },

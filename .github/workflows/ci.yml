@@ -29,7 +29,7 @@ jobs:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/setup-node@v5
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - run: npm ci && npm start -- --exit
       - run: npm ci && npm test
 
@@ -42,7 +42,7 @@ jobs:
         # The compatibility tests build earlier releases from the history.
         with: { fetch-depth: 0, persist-credentials: false }
       - uses: actions/setup-node@v5
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - uses: mamba-org/setup-micromamba@v3
       # Root installs the optional tools and creates network namespaces.
       - run: sudo env "PATH=$PATH" CI=true .ci/run ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--full' || '' }}
@@ -71,7 +71,7 @@ jobs:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/setup-node@v5
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - run: npm ci
       # Each night tries new seeds.
       - run: npm run sim -- --from "$((GITHUB_RUN_NUMBER * 1000))" --seeds 1000

@@ -4,8 +4,7 @@
  * The preview and the dashboard tests use `@grafana/data`, which has the Apache license. Grafana's
  * panel plugins and its Prometheus data source are under the AGPL, so the preview reproduces the
  * few behaviors that it needs. `@grafana/data` needs about 200 packages, so the preview has its own
- * lock file. That file keeps ESLint at version 9, because the dependencies of later versions
- * require Node.js 22.
+ * lock file.
  */
 import { exec } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

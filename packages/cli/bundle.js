@@ -32,7 +32,7 @@ const keepModuleUrls = {
 };
 
 /**
- * Importing `node:http` reads all its exports, which from Node.js 22 on loads a WebSocket client.
+ * Importing `node:http` reads all its exports, which loads a WebSocket client.
  * `require` does not.
  */
 const HTTP_SHIM = '\0http.cjs';

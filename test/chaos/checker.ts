@@ -20,18 +20,7 @@ import { ChainFault, IndependentVerifier } from '../support/independent-verifier
 import { type Attempt, type History, type Place, payloadOf } from './history.ts';
 
 export type Check =
-  | 'C1'
-  | 'C2'
-  | 'C3'
-  | 'C4'
-  | 'C5'
-  | 'C6'
-  | 'C7'
-  | 'C8'
-  | 'C9'
-  | 'C10'
-  | 'C11'
-  | 'C12';
+  'C1' | 'C2' | 'C3' | 'C4' | 'C5' | 'C6' | 'C7' | 'C8' | 'C9' | 'C10' | 'C11' | 'C12';
 
 export interface Fault {
   readonly check: Check;

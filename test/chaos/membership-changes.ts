@@ -54,7 +54,7 @@ class CertificationLag {
 /** Returns the numbers of the config blocks in which voters leave, newest first. */
 async function membershipChangesOf(channel: Channel): Promise<number[]> {
   const exchanges: number[] = [];
-  for (let number = (await channel.info()).configNumber; number > 0; ) {
+  for (let number = (await channel.info()).configNumber; number > 0;) {
     const block = await channel.block(number);
     const config: ChannelConfig = orThrow(parseConfig(block.transactions[0]!.payload)).config;
     if (leavingVoters(config).length > 0) exchanges.push(number);

@@ -1,5 +1,5 @@
 /** Builds a small one-member chain for the checker's tests, without using the ledger's encoder. */
-import { createHash, type KeyPairKeyObjectResult, sign } from 'node:crypto';
+import { createHash, type KeyObject, sign } from 'node:crypto';
 import { encodeKey } from '@cairn/ledger';
 
 interface SampleTransaction {
@@ -11,7 +11,7 @@ const sha256 = (...parts: readonly Buffer[]): Buffer =>
   createHash('sha256').update(Buffer.concat(parts)).digest();
 
 export function sampleChain(
-  keys: KeyPairKeyObjectResult,
+  keys: { readonly publicKey: KeyObject; readonly privateKey: KeyObject },
   blocks: readonly (readonly SampleTransaction[])[],
 ): Buffer[] {
   const key = keys.publicKey.export({ format: 'der', type: 'spki' }).subarray(-32);

@@ -88,7 +88,7 @@ async function payRepeatedly(): Promise<void> {
     const round = Math.ceil((Number(endMs) - Date.now()) / ROUND_MS);
     const ofRound = `payment-${round}-${randomInt(PAYMENTS_PER_ROUND)}`;
     const id = randomInt(3) === 0 ? `shared-${Math.floor(sharedPayments++ / 2)}` : ofRound;
-    for (let isDecided = false; !isDecided && isRunning(); ) isDecided = await attempt(id);
+    for (let isDecided = false; !isDecided && isRunning();) isDecided = await attempt(id);
     await sleep(ROUND_MS - (Date.now() % ROUND_MS));
   }
 }

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { verifyProof } from '@cairn/client/verification';
 import { proveTransaction, utf8 } from '@cairn/ledger';
 import { nodeCrypto as crypto, decodeText } from '@cairn/platform';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { cairnHere } from '../support/command.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
@@ -41,7 +41,7 @@ function isAccepted(file: Uint8Array): boolean {
   }
 }
 
-test('10,000 flipped bits are rejected', { timeout: 300_000 }, () => {
+test('10,000 flipped bits are rejected', { timeout: 300_000 }, async () => {
   expect(isAccepted(whole)).toBe(true);
   // The final newline is tested separately, because replacing it with a DOS end-of-file mark leaves
   // the proof valid.
@@ -49,7 +49,7 @@ test('10,000 flipped bits are rejected', { timeout: 300_000 }, () => {
     minLength: 10_000,
     maxLength: 10_000,
   });
-  const [flipped = []] = fc.sample(bits, { numRuns: 1, seed: 10 });
+  const [flipped = []] = await fc.sample(bits, { numRuns: 1, seed: 10 });
   expect(flipped.filter((bit) => isAccepted(withFlipped(bit)))).toEqual([]);
 });
 

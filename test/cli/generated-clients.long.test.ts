@@ -17,8 +17,8 @@ const generators = [
   'openapi-typescript@7.13.0',
   'openapi-fetch@0.17.0',
   'openapi-typescript-codegen@0.31.0',
-  'orval@8.48.0',
-  'swagger-typescript-api@13.14.0',
+  'orval@8.53.0',
+  'swagger-typescript-api@13.15.0',
 ];
 
 const env = {
@@ -57,7 +57,7 @@ describe('a generated client submits JSON and exact bytes, appends, and reads bl
     writeFileSync(join(directory.path, 'openapi.json'), document);
     writeFileSync(join(directory.path, 'package.json'), '{ "type": "module" }');
     const flags = ['--prefer-offline', '--no-audit', '--ignore-scripts', '--fetch-retries=0'];
-    const packages = [...generators, ...(hasDotnet ? ['nswag@14.7.1'] : [])];
+    const packages = [...generators, ...(hasDotnet ? ['nswag@14.8.0'] : [])];
     isInstalled = await exec('npm', 'install', ...flags, ...packages).then(
       () => true,
       () => false,
@@ -134,7 +134,6 @@ describe('a generated client submits JSON and exact bytes, appends, and reads bl
 
   test.for(Object.keys(clients))('%s', { timeout: 300_000 }, async (name, { skip }) => {
     skip(!isInstalled, 'the generators could not be installed from the npm registry');
-    skip(name === 'orval' && process.version.startsWith('v20.'), 'Orval needs Node.js 22');
     skip(name === 'nswag' && !hasDotnet, 'NSwag needs the .NET 10 SDK');
     expect(await clients[name]!()).toBe(`${name}-bytes true BAD_ID ${name}@1\n`);
     expect(await payloadOf(`${name}-json`)).toBe('{"pay":5}');

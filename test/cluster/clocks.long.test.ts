@@ -22,7 +22,7 @@ const preload = /^LD_PRELOAD=(.+)$/m.exec(
   spawnSync('faketime', ['-f', '+0', 'env'], { encoding: 'utf8', timeout: 30_000 }).stdout ?? '',
 )?.[1];
 
-describe.skipIf(!hasProgram('faketime')).sequential('orderers with wrong clocks', () => {
+describe.skipIf(!hasProgram('faketime'))('orderers with wrong clocks', () => {
   let cluster: TestCluster;
   let client: Client;
 

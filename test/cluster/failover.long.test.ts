@@ -93,7 +93,7 @@ function checkOrder(texts: readonly string[], patterns: readonly RegExp[]): void
   }
 }
 
-describe.sequential('Leader failover', () => {
+describe('Leader failover', () => {
   test('status reports the leader, and all orderers agree', async () => {
     const { leader } = await cluster.settled();
     const seen = await status();

@@ -21,7 +21,7 @@ type Told = string;
 const SUBMISSIONS = 5;
 const HANG_MS = 8_000;
 
-describe.sequential('after an unknown outcome', () => {
+describe('after an unknown outcome', () => {
   let cluster: TestCluster;
   let client: Client;
   let bare: NatsConnection;

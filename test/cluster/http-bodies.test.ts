@@ -60,7 +60,7 @@ async function send(path: string, body: Buffer | null, below: Below, extra = {})
       resolve({ status: reply.statusCode, text: Buffer.concat(await reply.toArray()).toString() });
     });
   });
-  for (let rest = body ?? Buffer.of(); rest.length > 0; ) {
+  for (let rest = body ?? Buffer.of(); rest.length > 0;) {
     const length = sizeUpTo(below, rest.length);
     outgoing.write(rest.subarray(0, length));
     rest = rest.subarray(length);

@@ -48,7 +48,7 @@ const wrap = `for (const element of document.querySelectorAll('.health, table, .
   frame.after(document.createElement('x-assistant'));
 }`;
 
-describe.skipIf(!hasChromium).sequential('the console in other browsers', () => {
+describe.skipIf(!hasChromium)('the console in other browsers', () => {
   let cluster: LocalCluster;
   let browser: Browser;
   let url: string;

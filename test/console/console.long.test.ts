@@ -16,7 +16,7 @@ const program = '/usr/bin/chromium';
 const hasChromium = hasProgram('chromium');
 if (!hasChromium) process.stderr.write(`SKIPPED: console.long.test.ts needs ${program}\n`);
 
-describe.skipIf(!hasChromium).sequential('the console', () => {
+describe.skipIf(!hasChromium)('the console', () => {
   let cluster: LocalCluster;
   let browser: Browser;
   let url: string;

@@ -35,7 +35,7 @@ const hostile = {
   hebrew: ['שלום 5', 'שלום 5'],
 } as const;
 
-describe.skipIf(!hasChromium).sequential('the ledger explorer', () => {
+describe.skipIf(!hasChromium)('the ledger explorer', () => {
   let cluster: LocalCluster;
   let browser: Browser;
   let url: string;

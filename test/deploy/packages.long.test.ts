@@ -232,7 +232,7 @@ ${body}`;
     const older = "Object.defineProperty(process.versions, 'node', { value: '22.11.0' })";
     const words = ['--no-experimental-require-module', '-e', `${older}; require('@cairn/client')`];
     expect(run(process.execPath, ...words).output).toMatch(
-      /Error: require\('@cairn\/client'\) needs Node\.js 20\.19, 22\.12 or newer; this is \d/,
+      /Error: @cairn\/client needs Node\.js 26\.1 or newer; this is \d/,
     );
   });
 

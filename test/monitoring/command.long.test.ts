@@ -99,7 +99,7 @@ describe('npm run watch', () => {
   });
 });
 
-describe.skipIf(!hasProgram('Prometheus')).sequential('next to a cluster', () => {
+describe.skipIf(!hasProgram('Prometheus'))('next to a cluster', () => {
   let cluster: LocalCluster;
   let port: string;
 

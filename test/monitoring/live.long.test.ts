@@ -146,7 +146,7 @@ afterAll(async () => {
   for (const cleanup of cleanups.reverse()) await cleanup();
 });
 
-describe.skipIf(program === null).sequential('Prometheus next to a cluster', () => {
+describe.skipIf(program === null)('Prometheus next to a cluster', () => {
   test('finds all orderers by name', async () => {
     const up = await until('all are up', async () => {
       const samples = await query('up{job="$job"} == 1');

@@ -6,7 +6,7 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { API } from 'typescript/unstable/sync';
+import { API } from 'typescript/sync';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { checkout } from '../docs/checkout.ts';
 import { type GuardedDirectory, makeGuardedDirectory } from '../support/guarded-directory.ts';
@@ -158,7 +158,7 @@ test.each(['cts', 'mts'])(
     writeFileSync(project, JSON.stringify({ compilerOptions: forNode, files }));
     const compiler = new API({ cwd: directory.path });
     try {
-      const { program } = compiler.updateSnapshot({ openProjects: [project] }).getProjects()[0]!;
+      const { program } = compiler.createSnapshot({ openProjects: [project] }).getProjects()[0]!;
       expect(files.flatMap((file) => program.getSemanticDiagnostics(file))).toEqual([]);
       // Editors strike through the names that these diagnostics report.
       const reported = files.map(

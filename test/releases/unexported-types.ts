@@ -8,14 +8,14 @@
 
 import { isDeprecated, resolveAlias } from '@cairn/tools/docs/library-declarations';
 import { INTERNAL_CONSTRUCTORS, isOwn } from '@cairn/tools/release/entry-points';
-import * as ast from 'typescript/unstable/ast';
+import * as ast from 'typescript/ast';
 import {
   type Checker,
   type Symbol as Declared,
   SignatureKind,
   SymbolFlags,
   type Type,
-} from 'typescript/unstable/sync';
+} from 'typescript/sync';
 
 const NAMED = SymbolFlags.Class | SymbolFlags.Interface | SymbolFlags.TypeAlias;
 

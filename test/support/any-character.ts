@@ -2,7 +2,7 @@
  * Generates any Unicode scalar value. fast-check's `unit: 'binary'` has the same range, but first
  * builds a table of all 1.1 million values, which takes a second and stays in the worker's heap.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const FIRST_SURROGATE = 0xd800;
 const SURROGATES = 0x800;

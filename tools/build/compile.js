@@ -10,7 +10,7 @@ import { transformSync } from 'rolldown/utils';
 
 const options = {
   tsconfig: false,
-  target: 'es2023',
+  target: 'es2026',
   sourcemap: true,
   typescript: { onlyRemoveTypeImports: true, rewriteImportExtensions: 'rewrite' },
   jsx: { importSource: 'preact' },

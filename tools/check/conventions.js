@@ -129,6 +129,9 @@ function* findViolations(path, text) {
   if (duplicate !== undefined) yield `Import ${duplicate} from @cairn/client/administration.`;
   const bound = findElapsedBound(path, text);
   if (bound !== undefined) yield `${bound} can fail on a busy machine. Use virtual time.`;
+  if (/(?<!await )\bfc\.assert\(/.test(text)) {
+    yield 'Await fc.assert. Otherwise, the test ends before its property is checked.';
+  }
   if (/(?<!\.test|\.d)\.ts$/.test(path) && !/^(#!.*\n)?\/\*\*/.test(text)) {
     yield 'Start the file with a comment that states its purpose.';
   }

@@ -4,8 +4,8 @@
  *
  * Types are shown as they are written in the source, because the compiler would expand their aliases.
  */
-import * as ast from 'typescript/unstable/ast';
-import { type Checker, type Symbol as Declared, SymbolFlags } from 'typescript/unstable/sync';
+import * as ast from 'typescript/ast';
+import { type Checker, type Symbol as Declared, SymbolFlags } from 'typescript/sync';
 import { INTERNAL_CONSTRUCTORS, isOwn } from '../release/entry-points.ts';
 
 /** An export, or a member of a class or interface. */

@@ -1,7 +1,7 @@
 /** Generates the library reference: one page for each entry point, without deprecated exports. */
 import { readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
-import type { Checker, Symbol as Declared } from 'typescript/unstable/sync';
+import type { Checker, Symbol as Declared } from 'typescript/sync';
 import { checkout } from '../checkout.ts';
 import { withPublishedModules } from '../release/entry-points.ts';
 import {

@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { API, type Checker, type Symbol as Declared } from 'typescript/unstable/sync';
+import { API, type Checker, type Symbol as Declared } from 'typescript/sync';
 
 const entryPoints = {
   client: 'packages/client/src/index.ts',
@@ -33,7 +33,7 @@ export function withPublishedModules<T>(
     const files = entries.map(({ file }) => file);
     writeFileSync(project, JSON.stringify({ extends: join(checkout, 'tsconfig.json'), files }));
     const { program, checker } = compiler
-      .updateSnapshot({ openProjects: [project] })
+      .createSnapshot({ openProjects: [project] })
       .getProjects()[0]!;
     const openModule = (file: string) => checker.getSymbolAtLocation(program.getSourceFile(file)!)!;
     return use(checker, new Map(entries.map(({ name, file }) => [name, openModule(file)])));

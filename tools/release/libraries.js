@@ -48,23 +48,21 @@ const contentsOf = (output, folder = '.') =>
   );
 
 /**
- * Generates the entry point for `require`. Node.js 22.0 to 22.11 cannot `require` an ES module, and
- * their own error mentions neither this package nor the version that can. Jest has its own `require`, which
+ * Generates the entry point for `require`. Some unsupported versions of Node.js cannot `require` an
+ * ES module, so they fail before the library's own version check. Jest has its own `require`, which
  * can fail with the same code on any Node.js. Its error lists the remedies, so it is rethrown.
  * Jest 30 overrides `process.features.require_module`, so only the version tells the cases apart.
  */
 export function commonJsEntry(name, specifier) {
+  const needed = manifestOf('client').engines.node.replace('>=', '');
   return `'use strict';
 try {
   module.exports = require('./${name}.js');
 } catch (error) {
   const { node } = process.versions;
-  const [major, minor] = node.split('.').map(Number);
-  const isNewEnough = major > 22 || (major === 22 && minor >= 12) || (major === 20 && minor >= 19);
-  if (error.code !== 'ERR_REQUIRE_ESM' || isNewEnough) throw error;
-  throw new Error(
-    \`require('${specifier}') needs Node.js 20.19, 22.12 or newer; this is \${node}. Update it, or write: await import('${specifier}')\`,
-  );
+  const isSupported = node.localeCompare('${needed}', 'en', { numeric: true }) >= 0;
+  if (error.code !== 'ERR_REQUIRE_ESM' || isSupported) throw error;
+  throw new Error(\`${specifier} needs Node.js ${needed} or newer; this is \${node}.\`);
 }
 `;
 }
@@ -119,7 +117,7 @@ export async function buildClient() {
   const modules = await bundle({
     input: Object.fromEntries(clientSources().map((path) => [outputName(path), `./${path}`])),
     resolve: { conditionNames: ['cairn-source'] },
-    transform: { target: 'es2023' },
+    transform: { target: 'es2026' },
     treeshake: { moduleSideEffects: (path) => path.endsWith('node-version.ts') },
     optimization: { inlineConst: false },
     output: { dir: '.', preserveModules: true, sourcemap: true, sourcemapExcludeSources: true },

@@ -16,7 +16,7 @@ import {
   SignatureKind,
   SymbolFlags,
   type Type,
-} from 'typescript/unstable/sync';
+} from 'typescript/sync';
 import { INTERNAL_CONSTRUCTORS, isOwn, withPublishedModules } from './entry-points.ts';
 
 /** A module or a type, with the steps that lead on from it. */

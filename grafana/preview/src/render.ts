@@ -10,8 +10,6 @@ import { createRequire } from 'node:module';
 import type * as Grafana from '@grafana/data';
 import { queryFrames, type Target, type View } from './frames.ts';
 
-// The package's date formats read the browser's language, and Node.js 20 has no `navigator`.
-Object(globalThis).navigator ??= { languages: ['en-US'] };
 // Node.js cannot load the package's ES modules, which are meant for bundlers.
 const grafana: typeof Grafana = createRequire(import.meta.url)('@grafana/data');
 

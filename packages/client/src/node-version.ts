@@ -4,7 +4,7 @@
  */
 
 /** Must match `engines` in package.json. */
-export const NODE_VERSION_MIN = '20.19';
+export const NODE_VERSION_MIN = '26.1';
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number);
 const [majorMin = 0, minorMin = 0] = NODE_VERSION_MIN.split('.').map(Number);

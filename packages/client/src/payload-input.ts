@@ -35,15 +35,9 @@ export function bytesOf(value: Exclude<PayloadInput, string>): Uint8Array {
   }
 }
 
-/** Node.js 20 has no `ArrayBuffer.detached`, but a detached buffer rejects even an empty view. */
 export function isDetached(payload: PayloadInput): boolean {
-  if (typeof payload === 'string') return false;
-  try {
-    new Uint8Array(ArrayBuffer.isView(payload) ? payload.buffer : payload, 0, 0);
-    return false;
-  } catch {
-    return true;
-  }
+  const buffer = ArrayBuffer.isView(payload) ? payload.buffer : payload;
+  return typeof buffer === 'object' && 'detached' in buffer && buffer.detached;
 }
 
 /** Copies a binary payload, and returns any other value unchanged for the caller to check. */

@@ -24,15 +24,9 @@ const HEAP_SAMPLE_INTERVAL_MS = 1_000;
 const HEAP_SAMPLE_COUNT = 15;
 
 /**
- * How much bytecode a function executes before V8 considers optimizing it. The default in Node.js
- * 20 is 66 KiB.
- */
-const INTERRUPT_BUDGET_BYTES = 10_000;
-
-/**
- * From Node.js 24 on, V8 counts calls instead, and uses the fast Maglev compiler before TurboFan.
- * These are the number of calls before Maglev compiles a function, and the number of calls during
- * which its argument types must be stable. The V8 defaults are 400 and 500.
+ * V8 uses the fast Maglev compiler before TurboFan. These are the number of calls before Maglev
+ * compiles a function, and the number of calls during which its argument types must be stable. The
+ * V8 defaults are 400 and 500.
  */
 const CALLS_BEFORE_MAGLEV = 30;
 const TYPE_STABLE_CALLS_BEFORE_MAGLEV = 50;
@@ -42,33 +36,22 @@ const TYPE_STABLE_CALLS_BEFORE_MAGLEV = 50;
  */
 const CALLS_BEFORE_TURBOFAN = 1_000;
 
-/**
- * Returns the flags for this Node.js version. V8 prints a warning for any flag it does not know.
- */
-export function engineFlags(nodeVersion: string): readonly string[] {
-  const collection = [
-    `--heap-growing-percent=${HEAP_GROWTH_PERCENT_INITIAL}`,
-    // Requests that wait for a commit survive a collection, so V8 would allocate later ones in the
-    // old generation, where they keep everything they refer to alive until a full collection.
-    // This helps only as long as the HTTP server also keeps no request in a `WeakMap`.
-    '--no-allocation-site-pretenuring',
-    // The young generation holds too little to be worth waking several threads.
-    '--no-parallel-scavenge',
-  ];
-  const major = Number.parseInt(nodeVersion, 10);
-  if (major <= 20) return [...collection, `--interrupt-budget=${INTERRUPT_BUDGET_BYTES}`];
-  // Node.js 22 counts calls, but has Maglev disabled.
-  if (major < 24) return collection;
-  return [
-    ...collection,
-    // Without this flag, every 64 MiB of new buffers triggers a collection regardless of the limit.
-    '--external-memory-accounted-in-global-limit',
-    '--no-lazy-feedback-allocation',
-    `--invocation-count-for-maglev=${CALLS_BEFORE_MAGLEV}`,
-    `--minimum-invocations-after-ic-update=${TYPE_STABLE_CALLS_BEFORE_MAGLEV}`,
-    `--invocation-count-for-turbofan=${CALLS_BEFORE_TURBOFAN}`,
-  ];
-}
+/** V8 prints a warning for any flag that it does not know. */
+export const engineFlags: readonly string[] = [
+  `--heap-growing-percent=${HEAP_GROWTH_PERCENT_INITIAL}`,
+  // Requests that wait for a commit survive a collection, so V8 would allocate later ones in the
+  // old generation, where they keep everything they refer to alive until a full collection.
+  // This helps only as long as the HTTP server also keeps no request in a `WeakMap`.
+  '--no-allocation-site-pretenuring',
+  // The young generation holds too little to be worth waking several threads.
+  '--no-parallel-scavenge',
+  // Without this flag, every 64 MiB of new buffers triggers a collection regardless of the limit.
+  '--external-memory-accounted-in-global-limit',
+  '--no-lazy-feedback-allocation',
+  `--invocation-count-for-maglev=${CALLS_BEFORE_MAGLEV}`,
+  `--minimum-invocations-after-ic-update=${TYPE_STABLE_CALLS_BEFORE_MAGLEV}`,
+  `--invocation-count-for-turbofan=${CALLS_BEFORE_TURBOFAN}`,
+];
 
 export function heapGrowthPercent(survivingBytes: number): number {
   const percent = Math.round((100 * HEAP_GROWTH_BYTES) / survivingBytes);
@@ -77,7 +60,7 @@ export function heapGrowthPercent(survivingBytes: number): number {
 
 /** Call this once, before any load, in a process that runs only an orderer, gateway or adapter. */
 export function tuneEngine(): void {
-  for (const flag of engineFlags(process.versions.node)) setFlagsFromString(flag);
+  for (const flag of engineFlags) setFlagsFromString(flag);
   const usedBytes: number[] = [];
   setInterval(() => {
     usedBytes.push(getHeapStatistics().used_heap_size);

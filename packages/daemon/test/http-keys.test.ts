@@ -119,7 +119,7 @@ describe('a page of blocks', () => {
       .map(({ number }) => number);
     const range = `since=${since.timestamp.replace('Z', '+00:00')}&until=${until.timestampMs}`;
     const found: number[] = [];
-    for (let from: number | null = 0; from !== null; ) {
+    for (let from: number | null = 0; from !== null;) {
       const page = await read(`${range}&limit=2&from=${from}`);
       found.push(...page.blocks.map(({ number }) => number));
       from = page.next;

@@ -96,7 +96,7 @@ const describeReplacedMount = (path: string): string =>
 
 /** `cairn user` rewrites the file in place, so read until two consecutive reads match. */
 function readStable(path: string): string {
-  for (let text = readTextFile(path); ; ) {
+  for (let text = readTextFile(path); ;) {
     const again = readTextFile(path);
     if (again === text) return text;
     text = again;

@@ -53,7 +53,7 @@ async function start(callerLimits: Partial<CallerLimits>) {
       `GET ${path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`,
     );
     const parts: Buffer[] = [];
-    socket.on('data', (part) => parts.push(part));
+    socket.on('data', (part: Buffer) => parts.push(part));
     await new Promise((resolve) => socket.once('close', resolve));
     const all = Buffer.concat(parts);
     return [Number(all.subarray(9, 12).toString()), all.length];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AllowedHosts, hostNameOf, hostNamePattern } from '../src/hosts.ts';
 
@@ -37,7 +37,7 @@ describe('the allowed host names of HTTP listeners', () => {
     expect(hosts.has(header)).toBe(false);
   });
 
-  test('a Host header is either rejected or parsed as the host that a browser would have connected to', () => {
+  test('a Host header is either rejected or parsed as the host that a browser would have connected to', async () => {
     const piece = fc.constantFrom(
       ...[
         'localhost',
@@ -61,7 +61,7 @@ describe('the allowed host names of HTTP listeners', () => {
       fc.array(piece).map((pieces) => pieces.join('')),
       fc.string(),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(header, (text) => {
         const name = hostNameOf(text);
         if (name === null) return;
@@ -73,8 +73,8 @@ describe('the allowed host names of HTTP listeners', () => {
     );
   });
 
-  test('no unlisted name is allowed, however it is written', () => {
-    fc.assert(
+  test('no unlisted name is allowed, however it is written', async () => {
+    await fc.assert(
       fc.property(fc.domain(), fc.nat(65535), (domain, port) => {
         expect(new AllowedHosts([]).has(`${domain}:${port}`)).toBe(false);
         expect(hostNamePattern.test(domain)).toBe(true);

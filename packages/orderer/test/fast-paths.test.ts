@@ -1,5 +1,5 @@
 /** Compares the orderer's fast paths with their plain equivalents. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
 import { Channel } from '../src/channel/channel.ts';
 import { FrameWriter } from '../src/frames/bytes.ts';
@@ -7,9 +7,9 @@ import { MemoryCluster, subjects } from './support/memory-cluster.ts';
 
 afterEach(() => vi.restoreAllMocks());
 
-test('a frame with lent arrays has the same bytes as one with copies', () => {
+test('a frame with lent arrays has the same bytes as one with copies', async () => {
   const lengths = fc.array(fc.constantFrom(0, 1, 32_767, 32_768, 70_000), { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(lengths, (all) => {
       const [lent, copied] = [new FrameWriter(), new FrameWriter()];
       for (const [at, length] of all.entries()) {

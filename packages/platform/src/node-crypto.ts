@@ -11,6 +11,7 @@ import {
   createPrivateKey,
   createPublicKey,
   diffieHellman,
+  hash,
   type KeyObject,
   sign as signEd25519,
   verify as verifyEd25519,
@@ -29,7 +30,6 @@ import {
   SEED_BYTES,
   type Verifier,
 } from '@cairn/ledger';
-import { hash } from './crypto-hash.ts';
 
 // The DER prefixes of a 32-byte PKCS#8 seed and a 32-byte SPKI public key (RFC 8410).
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex');

@@ -271,7 +271,7 @@ function characterBytes(first: number): number {
 }
 
 function firstInvalidOffset(bytes: Buffer): number {
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const length = characterBytes(bytes[at]!);
     if (length === 0 || (length > 1 && !isUtf8(bytes.subarray(at, at + length)))) return at;
     at += length;

@@ -5,7 +5,6 @@ import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { temporaryFolder } from '@cairn/test/support/folder';
-import { canBeUnprivileged } from '@cairn/test/support/privileges';
 import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import {
   cloneFile,
@@ -198,9 +197,7 @@ test('a private directory does not make its new parents private', () => {
   expect([modeOf('cairn'), modeOf('cairn/orderer1')]).toEqual([modeOf('ordinary'), 0o700]);
 });
 
-const unprivilegedTest = test.skipIf(!canBeUnprivileged);
-
-unprivilegedTest('files are written and moved into a directory that cannot be read', () => {
+test('files are written and moved into a directory that cannot be read', () => {
   unprivileged(() => {
     fs.mkdirSync(at('drop'), 0o300);
     writeOutput(at('drop/proof'), 'proof');
@@ -212,7 +209,7 @@ unprivilegedTest('files are written and moved into a directory that cannot be re
   expect([read('drop/proof'), read('drop/backup/data')]).toEqual(['proof', 'blocks']);
 });
 
-unprivilegedTest('output overwrites a writable file in a directory that is not writable', () => {
+test('output overwrites a writable file in a directory that is not writable', () => {
   unprivileged(() => {
     writeFile(at('fixed/proof'), 'a longer text');
     fs.chmodSync(at('fixed'), 0o500);

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { getOrCreate } from '../src/index.ts';
 
-test('a bounded cache returns the same values as the function that it caches', () => {
+test('a bounded cache returns the same values as the function that it caches', async () => {
   const results = [false, true, null, undefined, 0, '', 'a'];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.nat(results.length - 1), { size: 'medium' }), (keys) => {
       const cache = new Map<number, unknown>();
       const cached = keys.map((key) => getOrCreate(cache, key, () => results[key], 3));

@@ -1,5 +1,5 @@
 import { agreementKeyOf, type Crypto, LedgerError, nobleCrypto, toHex } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { nodeCrypto } from '../src/node-crypto.ts';
 
@@ -23,8 +23,8 @@ function sameResult(key: Uint8Array, message: Uint8Array, signed: Uint8Array): u
 }
 
 describe('node:crypto and noble', () => {
-  test('hash to the same 32 bytes', () => {
-    fc.assert(
+  test('hash to the same 32 bytes', async () => {
+    await fc.assert(
       fc.property(bytes, (data) => {
         expect(nodeCrypto.sha256(data)).toEqual(nobleCrypto.sha256(data));
       }),
@@ -41,13 +41,13 @@ describe('node:crypto and noble', () => {
     }
   });
 
-  test("map signing keys to libsodium's agreement keys, and derive the same secret", () => {
+  test("map signing keys to libsodium's agreement keys, and derive the same secret", async () => {
     // From libsodium's test of crypto_sign_ed25519_pk_to_curve25519.
     const seedHex = '421151a459faeade3d247115f94aedae42318124095afabe4d1451a559faedee';
     const agreementHex = 'f1814f0e8ff1043d8a44d25babff3cedcae6c22c3edaa48f857ae70de2baae50';
     const signer = nodeCrypto.createSigner(Buffer.from(seedHex, 'hex'));
     expect(toHex(agreementKeyOf(signer.publicKey))).toBe(agreementHex);
-    fc.assert(
+    await fc.assert(
       fc.property(seed, seed, (one, other) => {
         const [ours, theirs] = [nodeCrypto.createSigner(one), nobleCrypto.createSigner(other)];
         expect(ours.agree(theirs.publicKey)).toEqual(theirs.agree(ours.publicKey));
@@ -62,8 +62,8 @@ describe('node:crypto and noble', () => {
     }
   });
 
-  test('derive the same key and produce the same signature, which both accept', () => {
-    fc.assert(
+  test('derive the same key and produce the same signature, which both accept', async () => {
+    await fc.assert(
       fc.property(seed, bytes, (secret, message) => {
         const ours = nodeCrypto.createSigner(secret);
         const theirs = nobleCrypto.createSigner(secret);
@@ -75,9 +75,9 @@ describe('node:crypto and noble', () => {
     );
   });
 
-  test('give the same result on damaged keys, messages and signatures', () => {
+  test('give the same result on damaged keys, messages and signatures', async () => {
     const flip = fc.nat(8 * (32 + 64 + 5) - 1);
-    fc.assert(
+    await fc.assert(
       fc.property(seed, flip, (secret, bit) => {
         const signer = nodeCrypto.createSigner(secret);
         const message = new TextEncoder().encode('cairn');
@@ -90,8 +90,8 @@ describe('node:crypto and noble', () => {
     );
   });
 
-  test('give the same result on arbitrary keys and signatures of any length', () => {
-    fc.assert(
+  test('give the same result on arbitrary keys and signatures of any length', async () => {
+    await fc.assert(
       fc.property(seed, bytes, fc.oneof(signature, bytes), (key, message, signed) => {
         sameResult(key, message, signed);
       }),

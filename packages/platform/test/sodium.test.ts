@@ -1,5 +1,5 @@
 import { nobleCrypto } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { nodeCrypto } from '../src/node-crypto.ts';
 import { fastestCrypto, loadSodium } from '../src/sodium.ts';
@@ -16,8 +16,8 @@ test('falls back to node:crypto if libsodium is not installed', () => {
 
 const sodium = loadSodium();
 
-test.skipIf(sodium === null)('produces the same signatures as noble', () => {
-  fc.assert(
+test.skipIf(sodium === null)('produces the same signatures as noble', async () => {
+  await fc.assert(
     fc.property(seed, message, (secret, bytes) => {
       const signature = fastestCrypto(sodium).createSigner(asView(secret)).sign(asView(bytes));
       expect(signature).toEqual(nobleCrypto.createSigner(secret).sign(bytes));

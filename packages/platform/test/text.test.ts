@@ -1,6 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { credsIn, seedIn } from '../src/key-files.ts';
 import { decodeText, textParts, trimmed, variableIn, withoutSpaces } from '../src/text.ts';
@@ -74,7 +74,7 @@ test('a UTF-8 stream is passed through unchanged, however it is chunked', async 
   const line = fc.array(character, { maxLength: 12 }).map((characters) => characters.join(''));
   const sizes = fc.array(fc.integer({ min: 4, max: 30 }), { minLength: 1 });
   await fc.assert(
-    fc.asyncProperty(fc.array(line), sizes, async (lines, sizes) => {
+    fc.property(fc.array(line), sizes, async (lines, sizes) => {
       const bytes = Buffer.from(['begin', ...lines, ''].join('\n'));
       expect((await streamed(bytes, sizes)).equals(bytes)).toBe(true);
     }),

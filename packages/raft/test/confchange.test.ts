@@ -8,7 +8,7 @@ import {
   membersOf,
   simpleChange,
 } from '@cairn/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { conf, id } from './network.ts';
 
@@ -31,8 +31,8 @@ const step = (before: ConfState, each: ConfChangeOperation): ConfState => {
 };
 
 describe('configuration changes', () => {
-  test('simple steps and one joint step lead to the same configuration', () => {
-    fc.assert(
+  test('simple steps and one joint step lead to the same configuration', async () => {
+    await fc.assert(
       fc.property(operations, (wanted) => {
         const joint = enterJoint(start, wanted);
         fc.pre(joint.ok);
@@ -51,8 +51,8 @@ describe('configuration changes', () => {
     );
   });
 
-  test('after any change there is a voter, and no member is both a voter and a learner', () => {
-    fc.assert(
+  test('after any change there is a voter, and no member is both a voter and a learner', async () => {
+    await fc.assert(
       fc.property(fc.array(operations, { maxLength: 5 }), (rounds) => {
         let now: ConfState = start;
         for (const each of rounds) {
@@ -67,8 +67,8 @@ describe('configuration changes', () => {
     );
   });
 
-  test('quorums before and after a simple change always overlap [C2]', () => {
-    fc.assert(
+  test('quorums before and after a simple change always overlap [C2]', async () => {
+    await fc.assert(
       fc.property(operations, (wanted) => {
         const result = simpleChange(start, wanted);
         fc.pre(result.ok);

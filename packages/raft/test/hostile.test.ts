@@ -1,7 +1,7 @@
 /** No well-typed message from a member may make the core throw or violate an invariant. */
 
 import type { ConfState, Entry, Message } from '@cairn/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { bytes, id, index, term } from './network.ts';
 import { Solo } from './solo.ts';
@@ -88,8 +88,7 @@ const message = fc.oneof(
 ) as unknown as fc.Arbitrary<Message>;
 
 type Act =
-  | { readonly step: Message }
-  | { readonly call: 'tick' | 'campaign' | 'propose' | 'drain' };
+  { readonly step: Message } | { readonly call: 'tick' | 'campaign' | 'propose' | 'drain' };
 const act: fc.Arbitrary<Act> = fc.oneof(
   { weight: 5, arbitrary: message.map((step) => ({ step })) },
   {
@@ -120,8 +119,8 @@ function perform(solo: Solo, each: Act): void {
 describe('hostile members', () => {
   test('cannot make the core throw, or lower its commit index or term [I-23]', {
     timeout: 120_000,
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(
         fc.array(act, { minLength: 5, maxLength: 60 }),
         fc.boolean(),

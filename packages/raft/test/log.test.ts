@@ -1,6 +1,6 @@
 /** Compares the log with a model: an array of terms, and the paper's rules for the receiver. */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { entriesOf, index } from './network.ts';
 import { append, Solo } from './solo.ts';
@@ -47,8 +47,8 @@ function receive(
 }
 
 describe('the log', () => {
-  test('matches the model after any appends and crashes', () => {
-    fc.assert(
+  test('matches the model after any appends and crashes', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         const solo = new Solo();
         const model: Model = { terms: [], commit: 0 };

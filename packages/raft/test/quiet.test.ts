@@ -1,5 +1,5 @@
 import type { Index, MemberId, Message } from '@cairn/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { bytes, id, index, type NodeOptions, term } from './network.ts';
 import { acknowledged, brief, granted, heartbeat, heartbeatResponse, Solo, vote } from './solo.ts';
@@ -36,7 +36,7 @@ function quietly({ core }: Solo, each: Act): Message[] {
   const sent: Message[] = [];
   const send = (to: MemberId, commit: Index) =>
     sent.push({ ...heartbeat(1, core.term, commit), to });
-  for (let left = each.kind === 'ticks' ? each.count : 0; left > 0; ) {
+  for (let left = each.kind === 'ticks' ? each.count : 0; left > 0;) {
     const passed = Math.min(core.quietTicks, left);
     core.passQuietTicks(passed);
     left -= passed;
@@ -77,8 +77,8 @@ function tickHeard(leader: Solo): void {
 }
 
 describe('an idle Raft group', () => {
-  test('behaves exactly as if every tick and message had been processed', () => {
-    fc.assert(
+  test('behaves exactly as if every tick and message had been processed', async () => {
+    await fc.assert(
       fc.property(
         fc.array(act, { maxLength: 60 }),
         fc.integer({ min: 1, max: 99 }),

@@ -1,5 +1,5 @@
 import { type Ballot, jointIndex, jointVote, majorityIndex, majorityVote } from '@cairn/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 const matches = fc.array(fc.record({ match: fc.nat(12) }), { maxLength: 40 });
@@ -15,12 +15,12 @@ function naive(members: readonly { readonly match: number }[]): number {
 }
 
 describe('the committed index', () => {
-  test('matches the definition for any order of members', () => {
-    fc.assert(fc.property(matches, (members) => majorityIndex(members) === naive(members)));
+  test('matches the definition for any order of members', async () => {
+    await fc.assert(fc.property(matches, (members) => majorityIndex(members) === naive(members)));
   });
 
-  test('of a joint configuration is the lower of the two halves, in either order', () => {
-    fc.assert(
+  test('of a joint configuration is the lower of the two halves, in either order', async () => {
+    await fc.assert(
       fc.property(matches, matches, (a, b) => {
         expect(jointIndex(a, b)).toBe(Math.min(naive(a), naive(b)));
         expect(jointIndex(b, a)).toBe(jointIndex(a, b));
@@ -28,8 +28,8 @@ describe('the committed index', () => {
     );
   });
 
-  test('is unchanged when the voters are joined with an empty set or with themselves', () => {
-    fc.assert(
+  test('is unchanged when the voters are joined with an empty set or with themselves', async () => {
+    await fc.assert(
       fc.property(matches, (a) => {
         expect(jointIndex(a, [])).toBe(majorityIndex(a));
         expect(jointIndex(a, a)).toBe(majorityIndex(a));
@@ -37,8 +37,8 @@ describe('the committed index', () => {
     );
   });
 
-  test('does not depend on how far behind the slower members are', () => {
-    fc.assert(
+  test('does not depend on how far behind the slower members are', async () => {
+    await fc.assert(
       fc.property(matches, (a) => {
         const index = majorityIndex(a);
         const lowered = a.map(({ match }) => ({ match: match < index ? 0 : match }));
@@ -49,8 +49,8 @@ describe('the committed index', () => {
 });
 
 describe('votes', () => {
-  test('a final result does not depend on the missing ballots', () => {
-    fc.assert(
+  test('a final result does not depend on the missing ballots', async () => {
+    await fc.assert(
       fc.property(ballots, fc.boolean(), (known, rest) => {
         const result = majorityVote(known);
         fc.pre(result !== 'pending');
@@ -59,8 +59,8 @@ describe('votes', () => {
     );
   });
 
-  test('both halves of a joint configuration must win', () => {
-    fc.assert(
+  test('both halves of a joint configuration must win', async () => {
+    await fc.assert(
       fc.property(ballots, ballots, (a, b) => {
         const won = majorityVote(a) === 'won' && majorityVote(b) === 'won';
         const lost = majorityVote(a) === 'lost' || majorityVote(b) === 'lost';

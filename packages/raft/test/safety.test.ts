@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Storm, type StormReport } from './chaos.ts';
 
@@ -8,9 +8,9 @@ const total = (reports: readonly StormReport[], key: keyof StormReport): number 
 describe('under loss, duplication, reordering, slow disks, crashes and membership changes', () => {
   test('there is one leader per term, one log and one committed chain, and progress after healing', {
     timeout: 120_000,
-  }, () => {
+  }, async () => {
     const reports: StormReport[] = [];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 1_000_000 }), fc.constantFrom(3, 5), (seed, count) => {
         reports.push(new Storm(seed, count).run(3_000));
       }),
@@ -26,8 +26,8 @@ describe('under loss, duplication, reordering, slow disks, crashes and membershi
 
   test('the safety properties also hold without PreVote and CheckQuorum', {
     timeout: 120_000,
-  }, () => {
-    fc.assert(
+  }, async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 1_000_000 }), (seed) => {
         new Storm(seed, 3, { preVote: false, checkQuorum: false }).run(3_000);
       }),

@@ -10,7 +10,7 @@ import {
   plausibleTermAt,
   type Receiver,
 } from '@cairn/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { bytes, id, index, term } from './network.ts';
 import { acknowledged, append, heartbeat, rejected, Solo, vote } from './solo.ts';
@@ -114,7 +114,7 @@ const number = fc.oneof(
   fc.constantFrom(2 ** 32, 2 ** 40, now, now + 1, 2 ** 52, 2 ** 53 - 2),
 );
 
-test('no message moves the term above the bound, or prevents a later election', () => {
+test('no message moves the term above the bound, or prevents a later election', async () => {
   const output = fc.oneof(
     fc
       .tuple(number, number, number, fc.boolean())
@@ -128,7 +128,7 @@ test('no message moves the term above the bound, or prevents a later election', 
       .tuple(number, number, number, number)
       .map(([at, probed, hint, of]) => rejected(2, at, probed, [hint, of])),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(output, { maxLength: 30 }), fc.boolean(), (messages, leads) => {
       const solo = new Solo({ terms: [1, 1, 1], commit: 3 });
       if (leads) solo.lead();

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fatal } from '@cairn/test/support/fatal';
 import { MemoryDisk } from '@cairn/test/support/memory';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Disk, type DiskOperation, openLmdbDisk } from '../src/index.ts';
 
@@ -160,7 +160,7 @@ describe.each([
       );
       const commits = fc.array(fc.array(step, { maxLength: 6 }), { minLength: 1, maxLength: 6 });
       await fc.assert(
-        fc.asyncProperty(commits, async (turns) => {
+        fc.property(commits, async (turns) => {
           const model = new Map<string, string>();
           const before = disk.range({ from: key('a'), to: key('z'), limit: 100 });
           await committed(

@@ -6,7 +6,7 @@
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { MemoryDisk } from '@cairn/test/support/memory';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { type ChannelStore, openLmdbDisk, Store } from '../src/index.ts';
 import { expectSame, type ModelState, modelAfter, modelAfterGenesis } from './support/model.ts';
@@ -82,8 +82,8 @@ class Bench {
   }
 }
 
-test('the store agrees with a naive model, across crashes and with updates in flight', () => {
-  fc.assert(
+test('the store agrees with a naive model, across crashes and with updates in flight', async () => {
+  await fc.assert(
     fc.property(fc.array(action, { minLength: 5, maxLength: 40 }), (actions) => {
       const bench = new Bench();
       for (const one of actions) {
@@ -99,7 +99,7 @@ test('the store agrees with a naive model, across crashes and with updates in fl
 
 test('the store agrees with the model on LMDB, when it is reopened after every step', async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(stepDraw, { minLength: 3, maxLength: 12 }), async (draws) => {
+    fc.property(fc.array(stepDraw, { minLength: 3, maxLength: 12 }), async (draws) => {
       runs += 1;
       const directory = `${root}/run-${runs}`;
       let model = modelAfterGenesis(GENESIS);

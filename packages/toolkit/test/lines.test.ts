@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Line, linesOf } from '../src/lines.ts';
 
@@ -22,7 +22,7 @@ const sizesArbitrary = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1 }
 test('lines do not depend on how the bytes are chunked, and no byte is changed', async () => {
   const lineArbitrary = fc.uint8Array({ maxLength: 20 }).map((bytes) => Buffer.from(bytes));
   await fc.assert(
-    fc.asyncProperty(fc.array(lineArbitrary), sizesArbitrary, async (raw, sizes) => {
+    fc.property(fc.array(lineArbitrary), sizesArbitrary, async (raw, sizes) => {
       const lines = raw.map((line) => line.filter((byte) => byte !== 10 && byte !== 13));
       const bytes = Buffer.concat(lines.flatMap((line) => [line, Buffer.from('\n')]));
       const expected = lines.map((line) => Buffer.from(line).toString('latin1'));

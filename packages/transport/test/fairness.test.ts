@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { HardQuota, Lanes, SoftQuota } from '../src/fairness.ts';
 
@@ -25,10 +25,10 @@ describe('a quota that users share', () => {
     expect(takeAll(allowance, 'alice')).toBe(33);
   });
 
-  test('always grants an equal share, and keeps the total below the quota times a harmonic sum over the users', () => {
+  test('always grants an equal share, and keeps the total below the quota times a harmonic sum over the users', async () => {
     const user = fc.constantFrom('a', 'b', 'c', 'd');
     const step = fc.record({ user, amount: fc.integer({ min: 1, max: 30 }), back: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
         const allowance = new SoftQuota(60);
         const held = new Map<string, number>();
@@ -52,12 +52,12 @@ describe('a quota that users share', () => {
 });
 
 describe('a limited resource', () => {
-  test('is never allocated beyond its total, and is released again', () => {
+  test('is never allocated beyond its total, and is released again', async () => {
     const step = fc.record({
       holder: fc.constantFrom('a', 'b', 'c'),
       amount: fc.integer({ min: 1, max: 40 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step), (steps) => {
         const shares = new HardQuota(100);
         const taken = steps.filter(({ holder, amount }) => shares.take(holder, amount));
@@ -70,8 +70,8 @@ describe('a limited resource', () => {
     );
   });
 
-  test('has capacity for a newcomer, however greedy the others are', () => {
-    fc.assert(
+  test('has capacity for a newcomer, however greedy the others are', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 20 }), (greedy) => {
         const shares = new HardQuota(1_000);
         for (let round = 0; round < 1_000; round++) {

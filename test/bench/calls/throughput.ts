@@ -52,7 +52,7 @@ export async function warmUp(targets: readonly Target[], options: CallsOptions):
     targets.map(async ({ system, loads, generator }) => {
       if (!loads.some(({ callers }) => callers === 1)) return;
       say(`Warming up: callers=1, ${system}`);
-      for (let calls = 0; calls < loneCalls; ) {
+      for (let calls = 0; calls < loneCalls;) {
         calls += (await generator(loadOf({ callers: 1 }), 1)).calls;
       }
     }),

@@ -108,7 +108,7 @@ async function write(system: System, rate: number, seconds: number): Promise<Wor
     report.endsMs.push(nowMs());
   };
   const writes: Promise<void>[] = [];
-  for (const firstMs = nowMs(); writes.length < Math.max(1, rate * seconds); ) {
+  for (const firstMs = nowMs(); writes.length < Math.max(1, rate * seconds);) {
     // An overloaded cluster may time out. The benchmark counts the missing writes.
     writes.push(writeOnce().catch(() => {}));
     await sleep(Math.max(0, firstMs + (writes.length * 1_000) / rate - nowMs()));

@@ -22,7 +22,7 @@ async function run(plan: WalletPlan, { customers, seconds }: CustomerRequest) {
   const cpuBefore = process.cpuUsage();
   const endMs = performance.now() + seconds * 1_000;
   const payRepeatedly = async (customer: number) => {
-    for (let sentMs = performance.now(); sentMs < endMs; ) {
+    for (let sentMs = performance.now(); sentMs < endMs;) {
       await wallet.pay(randomUUID(), customerOf(customer));
       const nowMs = performance.now();
       latenciesMs.push(nowMs - sentMs);

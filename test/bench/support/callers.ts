@@ -31,7 +31,7 @@ export async function runCallers(call: Call, plan: CallerPlan): Promise<CallerRe
   const endMs = startMs + seconds * 1_000;
   const pickChannel = () => Math.floor(Math.random() * channels);
   const callRepeatedly = async (caller: number) => {
-    for (let sentMs = performance.now(); sentMs < endMs; ) {
+    for (let sentMs = performance.now(); sentMs < endMs;) {
       await call(random ? pickChannel() : caller % channels);
       const nowMs = performance.now();
       latenciesMs.push(nowMs - sentMs);

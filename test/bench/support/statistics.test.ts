@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { formatSpread, percentile, spreadOf } from './statistics.ts';
 
@@ -8,8 +8,8 @@ describe('benchmark statistics', () => {
     expect(spreadOf([9])).toEqual({ median: 9, min: 9, max: 9 });
   });
 
-  test('as many values lie at or below the median as at or above it', () => {
-    fc.assert(
+  test('as many values lie at or below the median as at or above it', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer(), { minLength: 1 }), (values) => {
         const { median } = spreadOf(values);
         const below = values.filter((value) => value <= median).length;

@@ -247,7 +247,7 @@ class HealthMode {
 
   async #settle(): Promise<string> {
     let situation = this.#situation;
-    for (let quietMs = 0; quietMs < SETTLE_MS; ) {
+    for (let quietMs = 0; quietMs < SETTLE_MS;) {
       await this.#cluster.world.sleep(100);
       quietMs = situation === this.#situation ? quietMs + 100 : 0;
       situation = this.#situation;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Action, Plan, PlannedAction } from '../faults/plan.ts';
 import { planOf } from '../faults/planner.ts';
@@ -15,14 +15,18 @@ const wholeOf = (seed: number, safetyMs: number): Plan => {
 };
 
 describe('delta debugging', () => {
-  test('keeps exactly the required elements, in order', () => {
+  test('keeps exactly the required elements, in order', async () => {
     const lists = fc.uniqueArray(fc.integer({ min: 0, max: 60 }), { maxLength: 30 });
-    fc.assert(
-      fc.property(lists, fc.infiniteStream(fc.boolean()), (parts, choice) => {
-        const needed = parts.filter(() => choice.next().value);
-        const holds = (fewer: readonly number[]) => needed.every((each) => fewer.includes(each));
-        expect(shortest(parts, holds)).toEqual(needed);
-      }),
+    await fc.assert(
+      fc.property(
+        lists,
+        fc.iterator(fc.boolean(), { minLength: Number.POSITIVE_INFINITY }),
+        (parts, choice) => {
+          const needed = parts.filter(() => choice.next().value);
+          const holds = (fewer: readonly number[]) => needed.every((each) => fewer.includes(each));
+          expect(shortest(parts, holds)).toEqual(needed);
+        },
+      ),
     );
   });
 

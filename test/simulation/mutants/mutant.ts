@@ -33,7 +33,7 @@ export class StaleMutantError extends Error {}
 
 /** Returns the range that `find` matches. Throws `StaleMutantError` unless it matches once. */
 export function placeOf({ name, file, find }: Mutant, source: string): readonly [number, number] {
-  const pattern = new RegExp(find.trim().split(/\s+/).map(escapeRegExp).join('\\s+'), 'g');
+  const pattern = new RegExp(find.trim().split(/\s+/).map(RegExp.escape).join('\\s+'), 'g');
   const found = [...source.matchAll(pattern)];
   const [first] = found;
   if (first === undefined || found.length > 1) {
@@ -44,8 +44,6 @@ export function placeOf({ name, file, find }: Mutant, source: string): readonly 
   }
   return [first.index, first.index + first[0].length];
 }
-
-export const escapeRegExp = (text: string): string => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
 
 /** Returns the source with the mutant applied. */
 export function mutated(mutant: Mutant, source: string): string {

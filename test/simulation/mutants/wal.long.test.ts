@@ -9,7 +9,7 @@ import { createVitest, type Vitest } from 'vitest/node';
 import { checkout } from '../../docs/checkout.ts';
 import { hasProgram } from '../../support/programs.ts';
 import { canTrace } from '../../support/sync-trace.ts';
-import { escapeRegExp, mutated } from './mutant.ts';
+import { mutated } from './mutant.ts';
 import { typeErrors } from './type-check.ts';
 import { type KillingTest, walMutants } from './wal-mutants.ts';
 
@@ -36,6 +36,8 @@ beforeAll(async () => {
       watch: false,
       reporters: [{}],
       maxWorkers: 1,
+      // A cached module could hide its mutant.
+      fsModuleCache: false,
       testTimeout: 60_000,
       expect: { poll: { timeout: 30_000 } },
       server: { deps: { external: [/\/dist\/.*\.js$/] } },
@@ -52,7 +54,7 @@ async function run(tests: readonly KillingTest[]): Promise<string[]> {
   const paths = [...new Set(tests.map(({ file }) => join(checkout, file)))];
   vitest.provide('mutatedSources', mutatedSources);
   vitest.setGlobalTestNamePattern(
-    new RegExp(tests.map(({ name }) => escapeRegExp(name)).join('|')),
+    new RegExp(tests.map(({ name }) => RegExp.escape(name)).join('|')),
   );
   const { testModules } = await vitest.runTestSpecifications(
     paths.map((path) => vitest.getRootProject().createSpecification(path)),

@@ -16,19 +16,9 @@ const worker = fileURLToPath(new URL('./worker.js', import.meta.url));
 /**
  * V8 flags for the workers. Runs allocate millions of short-lived objects, so a large young
  * generation halves the cost of garbage collection. Collection is single-threaded because the
- * workers already occupy every core. On Node 20, a run would end before V8 optimizes its functions,
- * so the compiler flags make V8 compile sooner. Later versions have a mid-tier compiler and no
- * interrupt budget.
+ * workers already occupy every core.
  */
-const collector = ['--min-semi-space-size=32', '--max-semi-space-size=64', '--single-threaded-gc'];
-const compiler = [
-  '--always-sparkplug',
-  '--no-lazy-feedback-allocation',
-  '--interrupt-budget=20000',
-];
-const NODE_WITHOUT_BUDGET = 21;
-const isBudgeted = Number.parseInt(process.versions.node, 10) < NODE_WITHOUT_BUDGET;
-const engine = [...collector, ...(isBudgeted ? compiler : [])];
+const engine = ['--min-semi-space-size=32', '--max-semi-space-size=64', '--single-threaded-gc'];
 
 export async function runInPool({ workers, jobs, done }: WorkerPool): Promise<void> {
   const waiting = jobs[Symbol.iterator]();

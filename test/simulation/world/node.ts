@@ -29,8 +29,7 @@ export type Channel = NonNullable<ReturnType<Orderer['channel']>>;
 
 /** Where a process will crash: at a point during a write, or after sending this many messages. */
 export type CrashPoint =
-  | { readonly at: 'disk'; readonly moment: DiskMoment }
-  | { readonly at: 'send'; sends: number };
+  { readonly at: 'disk'; readonly moment: DiskMoment } | { readonly at: 'send'; sends: number };
 
 export interface NodeOptions {
   readonly world: World;

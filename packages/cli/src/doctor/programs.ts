@@ -13,7 +13,7 @@ export function examineNode(sodium = loadSodium()): Finding {
   if (sodium !== null) return finding('node', 'Node.js', 'ok', `${node}.`);
   const message = `${node}, but libsodium cannot be loaded, so blocks are signed and verified more slowly.`;
   const remedy =
-    'Install the optional dependency sodium-native. On Linux, it needs glibc 2.33 or later, which Alpine, RHEL 8 and Debian 11 lack.';
+    'Install the optional dependency sodium-native. With glibc, it needs version 2.33 or later, which RHEL 8 and Debian 11 lack.';
   return finding('node', 'Node.js', 'warning', message, remedy);
 }
 

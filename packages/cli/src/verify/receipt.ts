@@ -23,7 +23,7 @@ export async function findRecoveryUpTo(
   number: number,
 ): Promise<number | null> {
   const newest = (await reader.block('newest')).number;
-  for (let next = Math.min(number, newest); next >= 0; ) {
+  for (let next = Math.min(number, newest); next >= 0;) {
     const { configNumber } = await reader.block(next);
     const block = decodeBlock(nodeCrypto, (await reader.block(configNumber)).bytes);
     if (!(block instanceof LedgerError) && isRecovery(block)) return configNumber;

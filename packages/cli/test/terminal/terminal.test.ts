@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream';
 import { setImmediate } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
 import { anyCharacter } from '@cairn/test/support/any-character';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { columns } from '../../src/terminal/present.ts';
 import { paint, terminalOn } from '../../src/terminal/terminal.ts';
@@ -49,13 +49,13 @@ test('JSON keeps its meaning when it is printed', () => {
   expect(JSON.parse(written.out)).toEqual(value);
 });
 
-test('no text can send a control character to the terminal', () => {
+test('no text can send a control character to the terminal', async () => {
   const units = fc.constantFrom('\u001b', '[', ';', 'm', '1', '31', '\u009b', '\u0007', 'x', '\n');
   const text = fc.oneof(
     fc.string({ unit: anyCharacter }),
     fc.array(units).map((all) => all.join('')),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, (any) => {
       const { written, print } = terminal();
       print(any);

@@ -78,7 +78,7 @@ export interface EitherSignal {
   release(): void;
 }
 
-/** Combines signals. In Node.js 20, `AbortSignal.any` would leak 60 bytes per call. */
+/** Combines signals. Unlike that of `AbortSignal.any`, the result can be released from its sources. */
 export function eitherSignal(...signals: readonly (AbortSignal | undefined)[]): EitherSignal {
   const either = new AbortController();
   const sources = signals.filter((signal) => signal !== undefined);

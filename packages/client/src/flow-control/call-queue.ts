@@ -54,7 +54,7 @@ export class CallQueue<T extends { readonly startMs: number }> {
       oldest = oldest.newer;
       yield call;
     }
-    for (let entry = oldest === null ? null : this.#newest; entry !== null; ) {
+    for (let entry = oldest === null ? null : this.#newest; entry !== null;) {
       const { call } = entry;
       entry = entry === oldest ? null : entry.older;
       yield call;

@@ -44,7 +44,7 @@ export function splitHistory(crypto: Crypto, message: BusMessage) {
   const { payload } = message;
   const end = payload.length - Number(message.header(headerNames.historyBytes) ?? 0);
   const history: WalkedBlock[] = [];
-  for (let rest = payload.subarray(end); rest.length > 0; ) {
+  for (let rest = payload.subarray(end); rest.length > 0;) {
     const block = firstInHistory(crypto, rest);
     if (block instanceof LedgerError) {
       throw badReply(`its configuration history is malformed: ${block.message}`);

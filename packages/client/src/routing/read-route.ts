@@ -33,14 +33,7 @@ const SLOW_REPLY_MS_MAX = 300;
 const AVERAGED_ROUND_TRIPS = 32;
 
 export type ReadKind =
-  | 'info'
-  | 'transaction'
-  | 'key'
-  | 'history'
-  | 'block'
-  | 'newest'
-  | 'tile'
-  | 'proof';
+  'info' | 'transaction' | 'key' | 'history' | 'block' | 'newest' | 'tile' | 'proof';
 
 interface Latency {
   /** The latency of the fastest recent replies. It falls immediately, and rises gradually. */

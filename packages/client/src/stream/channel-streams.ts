@@ -116,7 +116,7 @@ export class ChannelStreams {
     const { waitForOrderers, onConnectionChange, signal } = range;
     const { budget, random } = this.ports;
     const outage = new OutageReporter(onConnectionChange);
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       try {
         const result = await read(failures > 0);
         outage.end();

@@ -93,7 +93,7 @@ export async function certifyCopy(
  */
 async function fetchHandovers(tree: TreeSource, first: number, last: number) {
   const handovers: Handover[] = [];
-  for (let from = first; from <= last; ) {
+  for (let from = first; from <= last;) {
     const bytes = await tree.handover(from);
     if (bytes === null) break;
     const text = utf8Decode(bytes) ?? '';

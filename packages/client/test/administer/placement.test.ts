@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { placeChannel, siteRisk } from '../../src/administer/placement.ts';
 
@@ -28,10 +28,10 @@ test('new channels go to the orderers with the fewest channels until all have th
 const sitesOf = (sites: readonly (string | undefined)[]) =>
   new Map(sites.map((site, at) => [`orderer${at + 1}`, site]));
 
-test('a channel survives the loss of any site whenever some placement does', () => {
+test('a channel survives the loss of any site whenever some placement does', async () => {
   const orderer = fc.record({ site: fc.constantFrom('a', 'b', 'c', 'd'), count: fc.nat(3) });
   const orderers = fc.array(orderer, { minLength: 7, maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(orderers, fc.integer({ min: 3, max: 7 }), (all, replicas) => {
       const sites = sitesOf(all.map(({ site }) => site));
       const chosen = placeChannel(orderersOf(all.map(({ count }) => count)), replicas, sites);

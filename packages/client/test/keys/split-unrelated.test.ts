@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { splitUnrelated } from '../../src/keys/split-unrelated.ts';
 
@@ -12,9 +12,9 @@ test('calls between two related calls can still run concurrently with them', () 
   ]);
 });
 
-test('the parts have every call once, keep the order of each key, and share no key', () => {
+test('the parts have every call once, keep the order of each key, and share no key', async () => {
   const call = fc.record({ keys: fc.array(fc.nat(30).map(String), { maxLength: 2 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(call), fc.integer({ min: 1, max: 4 }), (calls, callsMin) => {
       const parts = splitUnrelated(calls, callsMin);
       const held = parts.flatMap((part) => [...new Set(part.flatMap(({ keys }) => keys))]);

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { backoffMs } from '../../src/retry/backoff.ts';
 import { seededRandom } from '../support/virtual-time.ts';
 
-test('without retryAfterMs, a delay is between 50 and 500 ms', () => {
-  fc.assert(
+test('without retryAfterMs, a delay is between 50 and 500 ms', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 1_000 }),
       fc.integer({ min: 1, max: 10_000 }),
@@ -17,8 +17,8 @@ test('without retryAfterMs, a delay is between 50 and 500 ms', () => {
   );
 });
 
-test('retryAfterMs is never shortened, and is extended by at most a quarter', () => {
-  fc.assert(
+test('retryAfterMs is never shortened, and is extended by at most a quarter', async () => {
+  await fc.assert(
     fc.property(
       fc.integer({ min: 0, max: 60_000 }),
       fc.integer({ min: 1, max: 10_000 }),

@@ -4,7 +4,7 @@ import { utf8Decode } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import { firstVoters, ModelChannel } from '@cairn/test/support/model-channel';
 import { subjectsOf } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type ChannelClient, createClient, type FollowOptions } from '../../src/index.ts';
 import { RETAINED_BYTES_MAX } from '../../src/stream/delivery.ts';
@@ -128,7 +128,7 @@ describe('the consumers of one channel', () => {
       return consumers;
     };
     await fc.assert(
-      fc.asyncProperty(scenario, async (played) => {
+      fc.property(scenario, async (played) => {
         expect(await play(true, played)).toEqual(await play(false, played));
       }),
       { numRuns: process.env.CAIRN_CAMPAIGN === 'full' ? 300 : 8 },

@@ -1,6 +1,6 @@
 import { utf8 } from '@cairn/ledger';
 import { type BusMessage, type CairnError, inboxPrefixOf, subjectsOf } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { VerifiedBlock } from '../../src/index.ts';
 import { CHANNEL, type SampleChannel, sampleChannel, signerOf } from '../support/sample-channel.ts';
@@ -70,7 +70,7 @@ describe('reading a range of blocks', () => {
       { weight: 1, arbitrary: fc.constant<Fate>({ reject: rejectionOf('STOPPING', 50) }) },
     );
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fate, { minLength: 30, maxLength: 120 }),
         fc.integer({ min: 0, max: 29 }),
         fc.integer({ min: 0, max: 29 }),

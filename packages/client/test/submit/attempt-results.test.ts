@@ -1,5 +1,5 @@
 import type { BusMessage } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ChannelPin } from '../../src/pin.ts';
 import { resultsIn } from '../../src/submit/attempt-results.ts';
@@ -15,7 +15,7 @@ const lines = (...values: object[]) =>
 const pinned = () => new ChannelPin('demo', CHANNEL_ID);
 
 describe('parsing the reply to a batch frame', () => {
-  test('every reply yields one result per transaction, in order', () => {
+  test('every reply yields one result per transaction, in order', async () => {
     const line = fc.oneof(
       fc.constantFrom('a', 'b', 'c').map((id) => JSON.stringify(receiptOf(id))),
       fc.constant(JSON.stringify(rejectionOf('NOT_LEADER'))),
@@ -25,7 +25,7 @@ describe('parsing the reply to a batch frame', () => {
     const reply = fc.array(line, { maxLength: 5 }).map((texts) => texts.join('\n'));
     const headers = fc.constantFrom({}, { 'Nats-Service-Error-Code': '503' });
     const ids = fc.subarray(['a', 'b', 'c'], { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(ids, reply, headers, (wanted, text, marks) => {
         const results = resultsIn(pinned(), wanted, message(text, marks));
         expect(results).toHaveLength(wanted.length);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Outcome } from '../../src/index.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
@@ -49,7 +49,7 @@ describe('coalescing', () => {
     const bursts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 5 });
     const fates = fc.array(frameFate, { maxLength: 12 });
     await fc.assert(
-      fc.asyncProperty(bursts, fates, async (sizes, script) => {
+      fc.property(bursts, fates, async (sizes, script) => {
         const world = stage();
         const settledOnServer = new Set<string>();
         const sentAfterOutcome: string[] = [];

@@ -1,5 +1,5 @@
 import { parseTxId, utf8 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { DeadlineTimer } from '../../src/submit/deadline-timer.ts';
 import { type Pending, pendingOf } from '../../src/submit/pending.ts';
@@ -9,25 +9,22 @@ const transaction = { id: parseTxId('t'), payload: utf8('x') };
 
 test('each submission expires at its own deadline, regardless of arrival order', async () => {
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(fc.integer({ min: 1, max: 50 }), { maxLength: 30 }),
-      async (delaysMs) => {
-        const time = new VirtualTime();
-        const startMs = time.monotonicMs();
-        const expiredAtMs = new Map<Pending, number>();
-        const watch: DeadlineTimer = new DeadlineTimer(time, (pending) => {
-          expiredAtMs.set(pending, time.monotonicMs());
-          watch.remove(pending);
-        });
-        const all = delaysMs.map((delayMs) => pendingOf(transaction, startMs + delayMs, () => {}));
-        for (const pending of all) watch.add(pending);
-        await time.pass(60);
-        expect(all.map((pending) => expiredAtMs.get(pending))).toEqual(
-          all.map(({ deadlineMs }) => deadlineMs),
-        );
-        expect(time.timerCount).toBe(0);
-      },
-    ),
+    fc.property(fc.array(fc.integer({ min: 1, max: 50 }), { maxLength: 30 }), async (delaysMs) => {
+      const time = new VirtualTime();
+      const startMs = time.monotonicMs();
+      const expiredAtMs = new Map<Pending, number>();
+      const watch: DeadlineTimer = new DeadlineTimer(time, (pending) => {
+        expiredAtMs.set(pending, time.monotonicMs());
+        watch.remove(pending);
+      });
+      const all = delaysMs.map((delayMs) => pendingOf(transaction, startMs + delayMs, () => {}));
+      for (const pending of all) watch.add(pending);
+      await time.pass(60);
+      expect(all.map((pending) => expiredAtMs.get(pending))).toEqual(
+        all.map(({ deadlineMs }) => deadlineMs),
+      );
+      expect(time.timerCount).toBe(0);
+    }),
     { numRuns: 30 },
   );
 });

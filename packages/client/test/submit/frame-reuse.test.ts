@@ -1,6 +1,6 @@
 import { nodeCrypto } from '@cairn/platform';
 import type { Bus, Rejection } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { createClient, type Submitted } from '../../src/index.ts';
 import { CHANNEL } from '../support/sample-channel.ts';
@@ -41,7 +41,7 @@ const reply = fc.constantFrom('all', 'all', 'all', 'some', 'none', 'silence', 'l
 
 test('a slow service causes no overwritten frames and no mixed-up outcomes', async () => {
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       fc.array(reply, { maxLength: 30 }),
       fc.array(fc.constantFrom(0, 1, 5, 900, 1_500, 3_000), { minLength: 1, maxLength: 20 }),
       fc.integer({ min: 1, max: 40 }),

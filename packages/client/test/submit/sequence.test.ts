@@ -1,5 +1,5 @@
 import { ONE_DEADLINE } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Submission, SubmitManyOptions, Submitted } from '../../src/index.ts';
 import { CHANNEL, signerOf } from '../support/sample-channel.ts';
@@ -45,7 +45,7 @@ function start({ client }: Stage, input: Iterable<Submission>, options: SubmitMa
 test('concurrent calls each keep their order through lost, partial and rejected requests', async () => {
   const fault = fc.constantFrom('none', 'lost', 'noReply', 'partial', 'tooLarge');
   const counts = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1, maxLength: 3 });
-  const property = fc.asyncProperty(counts, fc.array(fault), async (lengths, faults) => {
+  const property = fc.property(counts, fc.array(fault), async (lengths, faults) => {
     const world = stage(64 * 1024);
     const ledger = new Set<string>();
     serveInfo(world);

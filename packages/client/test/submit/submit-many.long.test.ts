@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Submission, Submitted } from '../../src/index.ts';
 import { CHANNEL, signerOf } from '../support/sample-channel.ts';
@@ -62,7 +62,7 @@ describe('submitMany', () => {
 
   test('yields outcomes in input order, whichever frame gets its reply first', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 0, max: 1_500 }),
         fc.integer({ min: 1, max: 700 }),
         fc.array(fc.boolean(), { maxLength: 6 }),

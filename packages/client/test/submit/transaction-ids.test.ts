@@ -1,6 +1,6 @@
 import { checkClientTxId } from '@cairn/ledger';
 import type { Clock, Random } from '@cairn/platform';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { TransactionIds, transactionIdOf } from '../../src/submit/transactions.ts';
 
@@ -14,9 +14,9 @@ function idsAt(times: Iterator<number>, byte: () => number): TransactionIds {
 const timeOf = (id: string) => Number.parseInt(id.replaceAll('-', '').slice(0, 12), 16);
 
 describe('generated ids', () => {
-  test('ascend even if the clock goes back', () => {
+  test('ascend even if the clock goes back', async () => {
     const steps = fc.array(fc.integer({ min: -3, max: 3 }), { minLength: 1, maxLength: 2_000 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, fc.integer({ min: 0, max: 255 }), (jumps, chance) => {
         let nowMs = 1_790_000_000_000;
         const times = jumps.map((jump) => (nowMs += jump));
@@ -57,9 +57,9 @@ describe('the id derived from a text', () => {
     expect(transactionIdOf('Rechnung 17/2026 für Zoë')).toBe(id);
   });
 
-  test('is valid, deterministic and unique', () => {
+  test('is valid, deterministic and unique', async () => {
     const text = fc.oneof(fc.string({ maxLength: 80 }), fc.constantFrom('', 'config-1', 'a b'));
-    fc.assert(
+    await fc.assert(
       fc.property(text, (text) => {
         const id = transactionIdOf(text);
         expect(checkClientTxId(id)).toBe(id);

@@ -1,5 +1,5 @@
 import { parseTxId, utf8 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Pending, pendingOf } from '../../src/submit/pending.ts';
 import { WaitingQueue } from '../../src/submit/waiting-queue.ts';
@@ -21,9 +21,9 @@ describe('the waiting queue', () => {
     }
   });
 
-  test('returns each submission once and in order, in frames that respect the limits', () => {
+  test('returns each submission once and in order, in frames that respect the limits', async () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 1_200 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.integer({ min: 100, max: 5_000 }), (lengths, bytesMax) => {
         const queue = new WaitingQueue();
         const all = lengths.map((length, index) => pending(`t${index}`, new Uint8Array(length)));

@@ -34,10 +34,7 @@ export interface HeardFrame {
 /** The reply to a frame: one line per transaction, one rejection for all, or nothing. */
 export type FrameScript = (frame: HeardFrame, frameIndex: number) => Reply;
 export type Reply =
-  | readonly object[]
-  | { readonly all: Rejection }
-  | { readonly raw: string }
-  | 'silence';
+  readonly object[] | { readonly all: Rejection } | { readonly raw: string } | 'silence';
 
 export interface Stage {
   readonly time: VirtualTime;

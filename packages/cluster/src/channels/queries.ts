@@ -55,7 +55,7 @@ export const createQueries = (connection: Connection): ClusterQueries => ({
 /** Walks back over the config blocks that changed only the Raft nodes. */
 async function readPreviousSettings(state: ConfirmedState, connection: Connection) {
   const channel = clientOf(state, connection);
-  for (let number = state.block; number > 0; ) {
+  for (let number = state.block; number > 0;) {
     const previous = await channel.block(number - 1);
     const block =
       previous.kind === 'config' ? previous : await channel.block(previous.configNumber);

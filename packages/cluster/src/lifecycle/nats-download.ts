@@ -111,7 +111,7 @@ function receiveThroughProxy(url: string): Buffer | null {
 const TAR_BLOCK_BYTES = 512;
 
 function extractExecutable(tar: Buffer): Buffer | null {
-  for (let offset = 0; offset + TAR_BLOCK_BYTES <= tar.length; ) {
+  for (let offset = 0; offset + TAR_BLOCK_BYTES <= tar.length;) {
     const text = (start: number, length: number): string =>
       tar.toString('latin1', offset + start, offset + start + length).replace(/\0.*$/s, '');
     const size = Number.parseInt(text(124, 12), 8);

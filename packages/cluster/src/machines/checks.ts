@@ -7,7 +7,7 @@ import { findLostLines } from './settings-files.ts';
 import { seedPathOf } from './signing-seed.ts';
 import { labelOf } from './ssh.ts';
 
-const NODE_VERSION_MIN = '20.19.0';
+const NODE_VERSION_MIN = '26.1.0';
 /** The units pass keys with `LoadCredential` and `%d`. */
 const SYSTEMD_VERSION_MIN = 251;
 const LINES_LISTED_MAX = 5;

@@ -67,7 +67,7 @@ const deployed: Facts = {
   instance: 'one',
   record: parseRecord(() => ''),
   missingPrograms: [],
-  nodeVersion: '24.1.0',
+  nodeVersion: '26.1.0',
   systemdVersion: 252,
   unresolvedHosts: [],
   residents: ['orderer1'],
@@ -199,9 +199,9 @@ describe('a certificate', () => {
 test('every missing prerequisite is named', () => {
   const facts = {
     missingPrograms: ['npm'],
-    nodeVersion: '20.9.0',
+    nodeVersion: '24.16.0',
     systemdVersion: 249,
     unresolvedHosts: ['ledger1', 'ledger2'],
   };
-  expect(`${plan(facts).problems}`).toMatch(/npm.*Node.js 20.19.*systemd 251.*ledger1, ledger2/);
+  expect(`${plan(facts).problems}`).toMatch(/npm.*Node.js 26.1.*systemd 251.*ledger1, ledger2/);
 });

@@ -11,8 +11,7 @@ export const root: string = import.meta.url.startsWith('http')
   : '/';
 
 type TimeStart =
-  | { readonly kind: 'time'; readonly atMs: number }
-  | { readonly kind: 'invalid-time' };
+  { readonly kind: 'time'; readonly atMs: number } | { readonly kind: 'invalid-time' };
 
 /** The starting point of a page of a key's versions. A null version stands for the newest. */
 export type KeyStart = TimeStart | { readonly kind: 'version'; readonly version: number | null };

@@ -15,7 +15,7 @@ export async function firstBlocksOfTerms(
 ): Promise<readonly HeaderJson[]> {
   const found: HeaderJson[] = [];
   // Block 0 has no proposer.
-  for (let newest = height - 1; newest > 0 && found.length < LEADERS_MAX; ) {
+  for (let newest = height - 1; newest > 0 && found.length < LEADERS_MAX;) {
     const first = await firstOfTerm(await headerAt(newest), headerAt);
     found.push(first);
     newest = first.number - 1;

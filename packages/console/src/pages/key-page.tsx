@@ -30,7 +30,7 @@ async function loadHistory(watch: ChannelWatch, key: string, start: KeyStart) {
   const after = Math.max(0, top - PAGE_ROWS);
   const entries = [];
   // The gateway returns fewer entries than requested if their payloads are large.
-  for (let next: number | null = after; next !== null && next < top; ) {
+  for (let next: number | null = after; next !== null && next < top;) {
     const page = await keyPage(watch.info, key, `after=${next}&limit=${top - next}`);
     entries.push(...page.entries);
     next = page.next;

@@ -2,7 +2,7 @@
  * Parses a JSON Web Key Set (RFC 7517). `createLocalJWKSet` of jose finds a defective key only when
  * a token uses that key, and then reports it as if the token were invalid.
  */
-import { createPublicKey, type JsonWebKey, type KeyObject } from 'node:crypto';
+import { createPublicKey, type KeyObject, type webcrypto } from 'node:crypto';
 import { parseEditedJson } from '@cairn/platform/edited-json';
 import { z } from 'zod';
 
@@ -22,7 +22,7 @@ const keySetSchema = z.object({ keys: z.array(z.record(z.string(), z.unknown()))
 
 /** Skips keys for encryption and for other algorithms, which providers publish in the same set. */
 export function parseKeySet(text: string): KeySet {
-  let keys: JsonWebKey[];
+  let keys: (webcrypto.JsonWebKey & { readonly kid?: string })[];
   try {
     ({ keys } = keySetSchema.parse(parseEditedJson(text)));
   } catch (error) {
@@ -46,7 +46,7 @@ export function findKeySetDefect(keys: KeySet): string | null {
   return `the key ${JSON.stringify(defective.id ?? '')} is damaged, or is an RSA key of fewer than ${RSA_BITS_MIN} bits`;
 }
 
-function algorithmsOf({ kty, crv, alg, use, key_ops: operations }: JsonWebKey): string[] {
+function algorithmsOf({ kty, crv, alg, use, key_ops: operations }: webcrypto.JsonWebKey): string[] {
   if ((use ?? 'sig') !== 'sig') return [];
   if (Array.isArray(operations) && !operations.includes('verify')) return [];
   const fits = (name: string) =>
@@ -54,7 +54,7 @@ function algorithmsOf({ kty, crv, alg, use, key_ops: operations }: JsonWebKey): 
   return ALGORITHMS.filter((name) => fits(name) && (alg ?? name) === name);
 }
 
-function importKey(key: JsonWebKey): KeyObject | null {
+function importKey(key: webcrypto.JsonWebKey): KeyObject | null {
   try {
     const publicKey = createPublicKey({ key, format: 'jwk' });
     const bits = publicKey.asymmetricKeyDetails?.modulusLength;

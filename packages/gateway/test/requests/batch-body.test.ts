@@ -1,5 +1,5 @@
 import { utf8 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
 import { z } from 'zod';
 import { BATCH_ITEMS_MAX, parseBody } from '../../src/requests/batch-body.ts';
@@ -46,11 +46,11 @@ test('an unknown field beside a long list of transactions is rejected', () => {
   expect(() => parseAtomicBatch(body)).toThrow(/Unrecognized key: "after"/);
 });
 
-test('scanning and chunked validation give the result of JSON.parse and one validation', () => {
+test('scanning and chunked validation give the result of JSON.parse and one validation', async () => {
   const schema = z.strictObject({ transactions: z.array(z.strictObject({ text: z.string() })) });
   const text = fc.string({ unit: fc.constantFrom(...'a"\\,:[]{}') });
   const faults = fc.array(fc.nat(300), { maxLength: 2 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(160), text, faults, (length, text, faults) => {
       const transactions = Array.from({ length }, (_, at) => ({
         text: faults.includes(at) ? at : `${text}${at}`,

@@ -58,7 +58,7 @@ function scriptedChannel(height: number, eventBytes = 0) {
         options.onConnectionChange!(false, state.infoError);
         await new Promise<void>((resolve) => waiting.add(resolve));
       }
-      for (let next = typeof from === 'object' ? from.number + 1 : Number(from); !until.aborted; ) {
+      for (let next = typeof from === 'object' ? from.number + 1 : Number(from); !until.aborted;) {
         if (next < state.height) yield headerOf(next++);
         else if (state.error !== null) throw state.error;
         else await new Promise<void>((resolve) => waiting.add(resolve));

@@ -314,7 +314,7 @@ class FilesAudit {
    * file name here, so it need not be verified.
    */
   async *#versionsOf({ index, width: first }: BlockFile): AsyncGenerator<BlockFile> {
-    for (let width = first; width < TILE_WIDTH; ) {
+    for (let width = first; width < TILE_WIDTH;) {
       yield { index, width };
       const latest = parseCheckpointFile(await readSmallFile(this.#source, 'checkpoint'));
       const latestWidth = latest instanceof LedgerError ? 0 : latest.size - index * TILE_WIDTH;

@@ -5,7 +5,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { canTrace } from '@cairn/test/support/sync-trace';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { BlockStore, DamagedBlock, type StoredBlock } from '../src/adapter/block-store.ts';
 
@@ -68,21 +68,24 @@ const afterPowerFailure = (content: Buffer, syncedBytes: number, sectorBytes: nu
       return damaged.subarray(0, length);
     });
 
-test.each(['this release', 'release 0.6'])('a store of %s survives power failures', (release) => {
-  const directory = temporaryFolder();
-  const { blocks, index } = createStore(directory);
-  if (release === 'release 0.6') rmSync(join(directory, 'base-height'));
-  const survives = fc.property(
-    afterPowerFailure(blocks, COPIED * BLOCK_BYTES, 512),
-    afterPowerFailure(index, COPIED * ENTRY_BYTES, ENTRY_BYTES),
-    (damagedBlocks, damagedIndex) => {
-      writeFileSync(join(directory, 'blocks'), damagedBlocks);
-      writeFileSync(join(directory, 'index'), damagedIndex);
-      recover(directory, TOTAL);
-    },
-  );
-  fc.assert(survives, { numRuns: 300 });
-});
+test.each(['this release', 'release 0.6'])(
+  'a store of %s survives power failures',
+  async (release) => {
+    const directory = temporaryFolder();
+    const { blocks, index } = createStore(directory);
+    if (release === 'release 0.6') rmSync(join(directory, 'base-height'));
+    const survives = fc.property(
+      afterPowerFailure(blocks, COPIED * BLOCK_BYTES, 512),
+      afterPowerFailure(index, COPIED * ENTRY_BYTES, ENTRY_BYTES),
+      (damagedBlocks, damagedIndex) => {
+        writeFileSync(join(directory, 'blocks'), damagedBlocks);
+        writeFileSync(join(directory, 'index'), damagedIndex);
+        recover(directory, TOTAL);
+      },
+    );
+    await fc.assert(survives, { numRuns: 300 });
+  },
+);
 
 test.each(['this release', 'release 0.6'])('a store of %s keeps its copied blocks', (release) => {
   const directory = temporaryFolder();

@@ -13,7 +13,7 @@ describe('the pacer', () => {
   /** Returns the seconds in which transactions were paced. */
   function runLoad(seconds: number, intervalMs: () => number): number[] {
     const paced = new Set<number>();
-    for (const endMs = Date.now() + seconds * 1_000; Date.now() < endMs; ) {
+    for (const endMs = Date.now() + seconds * 1_000; Date.now() < endMs;) {
       pacer.record(Date.now());
       if (pacer.isPacing) paced.add(Math.floor(Date.now() / 1_000));
       vi.advanceTimersByTime(intervalMs());

@@ -200,7 +200,7 @@ export class ImportPlan {
    */
   async #findCandidates(ledger: LedgerLookup, groups: readonly Group[]): Promise<void> {
     const payloads = this.#payloads;
-    for (let open = groups; open.length > 0; ) {
+    for (let open = groups; open.length > 0;) {
       const ids = open.flatMap(idsOf).flatMap((id) => (payloads.has(id) ? [] : { id }));
       for await (const { id, payload } of this.#find(ledger, ids)) payloads.set(id, payload);
       open = open.filter(({ idsAt, depth }) => idsAt(depth).some((id) => payloads.has(id)));

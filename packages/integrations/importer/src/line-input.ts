@@ -187,7 +187,7 @@ const CHUNK_BYTES = 64 * 1024;
 
 /** A stream would close the file when its consumer stops early, so this reads by position. */
 async function* chunksOf(fd: number, start: number, end: number): AsyncGenerator<Buffer> {
-  for (let position = start; position < end; ) {
+  for (let position = start; position < end;) {
     const buffer = Buffer.alloc(Math.min(CHUNK_BYTES, end - position));
     const { bytesRead } = await promisify(read)(fd, buffer, 0, buffer.length, position);
     if (bytesRead === 0) return;

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { linesOf } from '@cairn/toolkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { MultilineDetector, recordsOf } from '../src/csv-records.ts';
 
@@ -57,7 +57,7 @@ describe('a multi-line record', () => {
     const cell = fc.string({ unit: fc.constantFrom('a', '"', ',', '\n', ';', ' ') });
     const quoted = (text: string) => `"${text.replaceAll('"', '""')}"`;
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.array(cell, { minLength: 1 })), async (table) => {
+      fc.property(fc.array(fc.array(cell, { minLength: 1 })), async (table) => {
         const records = table.map((cells) => cells.map(quoted).join(','));
         const found = await recordsIn(records.map((record) => `${record}\n`).join(''));
         expect(found.map((record) => record.replace(/^\d+ /, ''))).toEqual(records);

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { textParts } from '@cairn/platform';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { normalizeRecord } from '../src/cells.ts';
 import { contentIds, lineId } from '../src/import-ids.ts';
@@ -78,22 +78,18 @@ test('after any edits and re-imports, the ledger has as many copies of a record 
     maxLength: 8,
   });
   await fc.assert(
-    fc.asyncProperty(
-      fc.array(row, { minLength: 1, maxLength: 6 }),
-      versions,
-      async (first, later) => {
-        const ledger = new Map(await idsIn(saves.plain!(first)));
-        let rows: readonly Row[] = first;
-        const most = countsOf(ledger.values());
-        for (const [change, save] of later) {
-          rows = change(rows);
-          for (const [id, record] of await idsIn(save(rows))) ledger.set(id, record);
-          for (const [record, count] of countsOf((await idsIn(saves.plain!(rows))).values()))
-            most.set(record, Math.max(count, most.get(record) ?? 0));
-        }
-        expect(countsOf(ledger.values())).toEqual(most);
-      },
-    ),
+    fc.property(fc.array(row, { minLength: 1, maxLength: 6 }), versions, async (first, later) => {
+      const ledger = new Map(await idsIn(saves.plain!(first)));
+      let rows: readonly Row[] = first;
+      const most = countsOf(ledger.values());
+      for (const [change, save] of later) {
+        rows = change(rows);
+        for (const [id, record] of await idsIn(save(rows))) ledger.set(id, record);
+        for (const [record, count] of countsOf((await idsIn(saves.plain!(rows))).values()))
+          most.set(record, Math.max(count, most.get(record) ?? 0));
+      }
+      expect(countsOf(ledger.values())).toEqual(most);
+    }),
     { numRuns: 60 },
   );
 });

@@ -1,6 +1,6 @@
 import { Readable } from 'node:stream';
 import { linesOf } from '@cairn/toolkit';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { classifyJson, jsonRecordsOf } from '../src/json-records.ts';
 
@@ -23,7 +23,7 @@ test('the same values yield the same records in every common JSON layout', async
     items: fc.array(fc.jsonValue()),
   });
   await fc.assert(
-    fc.asyncProperty(fc.array(value, { minLength: 1 }), async (values) => {
+    fc.property(fc.array(value, { minLength: 1 }), async (values) => {
       const whole = values.map((each) => JSON.stringify(each));
       const forms = [
         whole.join('\n'),

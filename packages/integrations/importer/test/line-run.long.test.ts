@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { ChannelClient, Outcome, Submission } from '@cairn/client';
 import { temporaryFolder } from '@cairn/test/support/folder';
 import { rejection } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { contentIds } from '../src/import-ids.ts';
 import { openLines } from '../src/line-input.ts';
@@ -232,7 +232,7 @@ describe('importing any two files in turn', () => {
   test('orders each record of the second file, counting reformatted records as the same, or reports an error', async () => {
     const folder = temporaryFolder();
     const seen = { requested: 0, rejected: 0, skipped: 0, complete: 0 };
-    const property = fc.asyncProperty(scenario, async ({ styles, files, idPrefix, killAfter }) => {
+    const property = fc.property(scenario, async ({ styles, files, idPrefix, killAfter }) => {
       const ledger = new Ledger(folder);
       // The oracle knows the values from which each line was generated, so it does not depend on
       // the importer's parser.

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseConnectionString } from '../src/connection-string.ts';
 import { PostgresError } from '../src/errors.ts';
@@ -46,7 +46,7 @@ test.each([
   expect(parse).not.toThrow(/[:=]secret/);
 });
 
-test('no string causes an internal error', () => {
+test('no string causes an internal error', async () => {
   const parts = fc.constantFrom(..."@:/?,[]%=& '\\\n", 'postgres://', 'constructor', 'ssl', 'a');
   const parse = fc.property(fc.boolean(), fc.array(parts), (isUrl, text) => {
     try {
@@ -55,5 +55,5 @@ test('no string causes an internal error', () => {
       expect(error).toBeInstanceOf(PostgresError);
     }
   });
-  fc.assert(parse, { numRuns: 2_000 });
+  await fc.assert(parse, { numRuns: 2_000 });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { OutboxCursor } from '../src/outbox-cursor.ts';
 
@@ -35,7 +35,7 @@ const histories = fc
     rows.map(([delay, commits], at) => ({ position: at + 1, end: at + 1 + delay, commits })),
   );
 
-test('each row is read once, and after every row that committed before this row got its position', () => {
+test('each row is read once, and after every row that committed before this row got its position', async () => {
   const [limits, paces] = [fc.integer({ min: 1, max: 20 }), fc.integer({ min: 1, max: 9 })];
   const play = fc.property(histories, limits, paces, (rows, limit, pace) => {
     const cursor = new OutboxCursor();
@@ -56,5 +56,5 @@ test('each row is read once, and after every row that committed before this row 
       expect(found.slice(at + 1).filter((later) => rows[later - 1]!.end < position)).toEqual([]);
     }
   });
-  fc.assert(play);
+  await fc.assert(play);
 });

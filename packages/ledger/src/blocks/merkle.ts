@@ -121,7 +121,7 @@ export function merkleLevels(crypto: Crypto, leaves: Uint8Array): Uint8Array[] {
   const buffer = concatBytes(Uint8Array.of(NODE_PREFIX), new Uint8Array(PAIR_BYTES), leaves);
   const input = buffer.subarray(0, NODE_INPUT_BYTES);
   const levels = [leaves];
-  for (let width = leaves.length / HASH_BYTES; width > 1; ) {
+  for (let width = leaves.length / HASH_BYTES; width > 1;) {
     hashLevel(crypto, buffer, input, width);
     width = (width + 1) >>> 1;
     levels.push(buffer.slice(NODE_INPUT_BYTES, NODE_INPUT_BYTES + width * HASH_BYTES));

@@ -280,7 +280,7 @@ export function* walkHandovers(
   let { trust } = root;
   let weakest = trust;
   const handovers: string[] = [];
-  for (let skipped = 0, from = trust.number + 1; ; ) {
+  for (let skipped = 0, from = trust.number + 1; ;) {
     const needed = isOwn ? signatures : Math.max(signatures, quorumOf(trust));
     const cosignatures = certifiersOf(crypto, trust, checkpoint, needed);
     if (!(cosignatures instanceof LedgerError)) {

@@ -143,7 +143,7 @@ export function createRadixCodec(alphabet: string, width: number) {
       let offset = 0;
       for (let i = 0; i < bytes.length; i++) {
         buffered = (buffered << 8) | bytes[i]!;
-        for (bits += 8; bits >= width; ) {
+        for (bits += 8; bits >= width;) {
           bits -= width;
           text[offset++] = codes[(buffered >>> bits) & mask]!;
         }

@@ -6,12 +6,7 @@
 import { LedgerError } from '../errors.ts';
 
 export type JsonValue =
-  | null
-  | boolean
-  | number
-  | string
-  | readonly JsonValue[]
-  | { readonly [key: string]: JsonValue };
+  null | boolean | number | string | readonly JsonValue[] | { readonly [key: string]: JsonValue };
 
 /** Throws `CONFIG_FIELD` for a fraction, an unsafe integer or a lone surrogate. */
 export function canonicalJson(value: JsonValue): string {

@@ -13,7 +13,7 @@ import {
   rootOf,
   verifySignature,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectReturned, expectThrown } from '../expect-code.ts';
 import { crypto, firstState, genesis, nextBlock, part, signerOf } from '../sample.ts';
@@ -93,8 +93,8 @@ describe('decoding a block', () => {
     expect(decodeBlockBody(head, block.bytes)).toEqual(decodeBlock(crypto, block.bytes));
   });
 
-  test('never throws, and a changed byte is either rejected or changes the hash, leaves or signature', () => {
-    fc.assert(
+  test('never throws, and a changed byte is either rejected or changes the hash, leaves or signature', async () => {
+    await fc.assert(
       fc.property(fc.nat(block.bytes.length - 1), fc.integer({ min: 1, max: 255 }), (at, flip) => {
         const bytes = block.bytes.slice();
         bytes[at]! ^= flip;

@@ -10,7 +10,7 @@ import {
   TRANSACTION_BYTES_MAX,
   transactionAt,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectReturned, expectThrown } from '../expect-code.ts';
 import { part } from '../sample.ts';
@@ -39,9 +39,9 @@ describe('scanning a body', () => {
     expect([0, 1, 2].map((i) => bodySliceAt(body, i))).toEqual(parts);
   });
 
-  test('splits any concatenation of parts at the right boundaries', () => {
+  test('splits any concatenation of parts at the right boundaries', async () => {
     const texts = fc.array(fc.stringMatching(/^[!-~]{1,64}$/), { minLength: 1, maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(texts, (ids) => {
         const pieces = ids.map((id) => part(id));
         const bytes = concatBytes(...pieces);
@@ -85,13 +85,13 @@ describe('scanning a body', () => {
     expectReturned(scan(large, 1), 'TX_TOO_LARGE');
   });
 
-  test('never throws on arbitrary bytes', () => {
+  test('never throws on arbitrary bytes', async () => {
     const changed = fc.tuple(fc.nat(run.length - 1), fc.nat(255)).map(([at, byte]) => {
       const bytes = run.slice();
       bytes[at] = byte;
       return bytes;
     });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(changed, fc.uint8Array({ maxLength: 200 })),
         fc.nat(6),
@@ -130,9 +130,9 @@ test('a duplicate id in a body is detected', () => {
   expect(duplicateId(orThrow(scan(run)))).toBeNull();
 });
 
-test('the first duplicate id in a body is reported, regardless of the order of the ids', () => {
+test('the first duplicate id in a body is reported, regardless of the order of the ids', async () => {
   const ids = fc.array(fc.stringMatching(/^[a-c]{1,3}$/), { minLength: 1, maxLength: 12 });
-  fc.assert(
+  await fc.assert(
     fc.property(ids, (list) => {
       const bytes = concatBytes(...list.map((id) => part(id)));
       const body = orThrow(scan(bytes, list.length));

@@ -1,5 +1,5 @@
 import { areIdsDistinct, type PackedIds, txIdUuidV7 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 /** Places the ids in a buffer out of order, with other bytes between them. */
@@ -29,27 +29,29 @@ describe('the check for duplicate ids', () => {
     ['any ids', any],
     ['ids that are much alike', alike],
     ['both', fc.oneof(any, alike)],
-  ])('agrees with a set of strings, for %s', (_, id) => {
-    fc.assert(fc.property(fc.array(id, { maxLength: 300 }), expectSameAsSet), { numRuns: 300 });
+  ])('agrees with a set of strings, for %s', async (_, id) => {
+    await fc.assert(fc.property(fc.array(id, { maxLength: 300 }), expectSameAsSet), {
+      numRuns: 300,
+    });
   });
 
-  test('works for ascending and nearly ascending ids', () => {
+  test('works for ascending and nearly ascending ids', async () => {
     const ascending = fc.uniqueArray(any, { maxLength: 200 }).map((ids) => ids.sort());
-    fc.assert(fc.property(ascending, expectSameAsSet));
+    await fc.assert(fc.property(ascending, expectSameAsSet));
     const bytes = fc.uint8Array({ minLength: 10, maxLength: 10 });
     const inTime = fc.array(bytes, { maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(inTime, (list) => {
         expectSameAsSet(list.map((random, at) => txIdUuidV7(1e12 + (at >> 4), random)));
       }),
     );
   });
 
-  test('finds one duplicate among many ids, at any positions', () => {
+  test('finds one duplicate among many ids, at any positions', async () => {
     const ids = Array.from({ length: 5_000 }, (_, at) => `same-beginning-${(at * 7919) % 5_000}`);
     expectSameAsSet(ids);
     const position = fc.nat({ max: ids.length - 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(position, position, (one, other) => {
         const changed = ids.with(one, ids[other]!);
         expect(areIdsDistinct(placed(changed))).toBe(one === other);

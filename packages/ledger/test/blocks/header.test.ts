@@ -11,7 +11,7 @@ import {
   TIMESTAMP_MS_MAX,
   toHex,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectReturned, expectThrown } from '../expect-code.ts';
 
@@ -54,8 +54,8 @@ function changed(offset: number, ...bytes: number[]): Uint8Array {
 }
 
 describe('a header', () => {
-  test('round-trips for any value', () => {
-    fc.assert(
+  test('round-trips for any value', async () => {
+    await fc.assert(
       fc.property(header, (value) => {
         const bytes = encodeHeader(value);
         expect(bytes).toHaveLength(HEADER_BYTES);
@@ -64,8 +64,8 @@ describe('a header', () => {
     );
   });
 
-  test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
-    fc.assert(
+  test('has a unique encoding: any bytes that decode re-encode to themselves', async () => {
+    await fc.assert(
       fc.property(fc.nat(HEADER_BYTES - 1), fc.nat(255), (at, byte) => {
         const bytes = changed(at, byte);
         const decoded = decodeHeader(bytes);

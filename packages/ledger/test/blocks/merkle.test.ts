@@ -11,7 +11,7 @@ import {
   verifyConsistency,
   verifyInclusion,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectThrown } from '../expect-code.ts';
 import { consistencyProof, part } from '../sample.ts';
@@ -70,8 +70,8 @@ const sizeAndIndex = fc
   .chain((size) => fc.tuple(fc.constant(size), fc.nat(size - 1)));
 
 describe('an inclusion proof', () => {
-  test('verifies for every leaf of every tree, and for no other position', () => {
-    fc.assert(
+  test('verifies for every leaf of every tree, and for no other position', async () => {
+    await fc.assert(
       fc.property(sizeAndIndex, fc.nat(40), ([treeSize, index], other) => {
         const leaves = leavesOfSize(treeSize);
         const root = merkleRoot(crypto, leaves, treeSize);
@@ -105,8 +105,8 @@ describe('an inclusion proof', () => {
 });
 
 describe('a consistency proof', () => {
-  test('verifies between any two sizes, and for no other sizes', () => {
-    fc.assert(
+  test('verifies between any two sizes, and for no other sizes', async () => {
+    await fc.assert(
       fc.property(sizeAndIndex, fc.nat(41), ([newSize, index], other) => {
         const leaves = leavesOfSize(newSize);
         const oldSize = index + 1;

@@ -18,7 +18,7 @@ import {
   toHex,
   ZERO_HASH,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectReturned, expectThrown } from '../expect-code.ts';
 import { signerOf } from '../sample.ts';
@@ -38,8 +38,8 @@ const transaction: fc.Arbitrary<Transaction> = fc
 const pay = Uint8Array.of(0xaa);
 
 describe('a transaction', () => {
-  test('round-trips for any value', () => {
-    fc.assert(
+  test('round-trips for any value', async () => {
+    await fc.assert(
       fc.property(transaction, (value) => {
         const bytes = encodeTransaction(value);
         expect(bytes).toHaveLength(encodedTransactionBytes(value));
@@ -48,13 +48,13 @@ describe('a transaction', () => {
     );
   });
 
-  test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
+  test('has a unique encoding: any bytes that decode re-encode to themselves', async () => {
     const nearMiss = fc.tuple(transaction, fc.nat(), fc.nat(255)).map(([value, at, byte]) => {
       const bytes = encodeTransaction(value);
       bytes[at % bytes.length] = byte;
       return bytes;
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(nearMiss, fc.uint8Array({ maxLength: 300 })), (bytes) => {
         const decoded = decodeTransaction(bytes);
         if (!(decoded instanceof Error)) expect(encodeTransaction(decoded)).toEqual(bytes);

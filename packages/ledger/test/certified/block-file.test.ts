@@ -7,7 +7,7 @@ import {
   formatBlockLengths,
   orThrow,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectReturned } from '../expect-code.ts';
 
@@ -17,8 +17,8 @@ const fileOf = (blocks: readonly Uint8Array[]): Uint8Array =>
   concatBytes(formatBlockLengths(blocks.map(({ length }) => length)), ...blocks);
 
 describe('a block file', () => {
-  test('returns each block by its byte range', () => {
-    fc.assert(
+  test('returns each block by its byte range', async () => {
+    await fc.assert(
       fc.property(lengths, fc.nat(), (sizes, seed) => {
         const blocks = sizes.map((size, at) => new Uint8Array(size).fill(at + seed));
         const file = fileOf(blocks);
@@ -31,8 +31,8 @@ describe('a block file', () => {
     );
   });
 
-  test('is rejected if its block count is wrong or its length table is truncated', () => {
-    fc.assert(
+  test('is rejected if its block count is wrong or its length table is truncated', async () => {
+    await fc.assert(
       fc.property(lengths, fc.nat(), (sizes, seed) => {
         const { length } = sizes;
         const file = fileOf(sizes.map((size) => new Uint8Array(size)));

@@ -28,7 +28,7 @@ import {
   toHex,
   utf8,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectReturned } from '../expect-code.ts';
 import { config, crypto, definition, genesis, signerOf } from '../sample.ts';
@@ -201,9 +201,9 @@ describe('cosignatures', () => {
   });
 });
 
-test('the note parser never throws', () => {
+test('the note parser never throws', async () => {
   const piece = fc.constantFrom('\n', '\u2014 ', 'a', ' ', 'AAAAAAA=', '0', '=', '\r', origin);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 40 }), (pieces) => {
       parseCheckpoint(pieces.join(''));
     }),

@@ -31,7 +31,7 @@ import {
   signerOfNode,
   type Voter,
 } from '@cairn/test/support/model-channel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectReturned } from '../expect-code.ts';
 import { crypto } from '../sample.ts';
@@ -336,7 +336,7 @@ describe('after every voter was replaced twice and all keys were rotated', () =>
   });
 });
 
-test('flipping any bit invalidates a proof', () => {
+test('flipping any bit invalidates a proof', async () => {
   const other = new ModelChannel(firstVoters);
   other.grow(5);
   other.exchange([
@@ -351,7 +351,7 @@ test('flipping any bit invalidates a proof', () => {
   const validate = (file: Uint8Array) =>
     checkProof(new TextDecoder().decode(file), { crypto, genesis: other.genesis });
   expect(valid(validate(bytes)).block).toBe(3);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(bytes.length * 8 - 1), (bit) => {
       const damaged = Uint8Array.from(bytes);
       damaged[bit >> 3]! ^= 1 << (bit & 7);
@@ -361,10 +361,10 @@ test('flipping any bit invalidates a proof', () => {
   );
 });
 
-test('the verifier never throws', () => {
+test('the verifier never throws', async () => {
   const lines = text.split('\n');
   const line = fc.oneof(fc.constantFrom(...lines), fc.string());
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(line, { maxLength: 20 }), (parts) => {
       expect(checkProof(parts.join('\n'), options)).toBeInstanceOf(Error);
     }),

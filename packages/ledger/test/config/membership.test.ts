@@ -12,7 +12,7 @@ import {
   raftConfOf,
   votersOf,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectReturned, expectThrown } from '../expect-code.ts';
 import { config, memberOf } from '../sample.ts';
@@ -87,10 +87,10 @@ describe('nodes follow the members', () => {
 });
 
 /** Covers any sequence of changes, with members becoming ready in any order. */
-test('every step of a membership change is valid, and keeps at least the old or the requested voter count, whichever is lower', () => {
+test('every step of a membership change is valid, and keeps at least the old or the requested voter count, whichever is lower', async () => {
   const requested = fc.subarray([1, 2, 3, 4, 5, 6], { minLength: 1 });
   const step = fc.record({ requested, ready: fc.subarray([1, 2, 3, 4, 5, 6]) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       let now = config;
       let directory = 1_000;

@@ -10,12 +10,12 @@ import {
   writeU32,
   writeU64,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { expectThrown } from '../expect-code.ts';
 
-test('hex and base64 encode and decode like Node.js for all bytes', () => {
-  fc.assert(
+test('hex and base64 encode and decode like Node.js for all bytes', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
       expect(toHex(bytes)).toBe(Buffer.from(bytes).toString('hex'));
       expect(toBase64(bytes)).toBe(Buffer.from(bytes).toString('base64'));
@@ -44,11 +44,11 @@ test('only canonical hex and base64 are accepted', () => {
   expect(fromBase64('')).toEqual(new Uint8Array(0));
 });
 
-test('integers are big-endian and round-trip', () => {
+test('integers are big-endian and round-trip', async () => {
   const bytes = new Uint8Array(8);
   writeU32(bytes, 0, 0x01020304);
   expect([...bytes.subarray(0, 4)]).toEqual([1, 2, 3, 4]);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.maxSafeNat(), (value) => {
       writeU64(bytes, 0, value);
       expect(Buffer.from(bytes).readBigUInt64BE()).toBe(BigInt(value));

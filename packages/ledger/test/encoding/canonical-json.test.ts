@@ -1,5 +1,5 @@
 import { canonicalJson, type JsonValue } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { expectThrown } from '../expect-code.ts';
 
@@ -17,8 +17,8 @@ const json = fc
   }))
   .value.map((value) => value as JsonValue);
 
-test('canonical JSON round-trips to the same value and the same text', () => {
-  fc.assert(
+test('canonical JSON round-trips to the same value and the same text', async () => {
+  await fc.assert(
     fc.property(json, (value) => {
       const text = canonicalJson(value);
       expect(canonicalJson(JSON.parse(text) as JsonValue)).toBe(text);

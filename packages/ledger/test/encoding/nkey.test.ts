@@ -1,5 +1,5 @@
 import { decodeKey, decodeSeed, encodeKey, encodeSeed, fromHex } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { expectReturned, expectThrown } from '../expect-code.ts';
 
@@ -7,8 +7,8 @@ const bytes32 = fc.uint8Array({ minLength: 32, maxLength: 32 });
 const ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
 
 describe('keys as text', () => {
-  test('every key and seed round-trips, with the right prefix and length', () => {
-    fc.assert(
+  test('every key and seed round-trips, with the right prefix and length', async () => {
+    await fc.assert(
       fc.property(bytes32, (bytes) => {
         expect(encodeKey(bytes)).toMatch(/^U[A-Z2-7]{55}$/);
         expect(encodeSeed(bytes)).toMatch(/^SU[A-Z2-7]{56}$/);
@@ -18,8 +18,8 @@ describe('keys as text', () => {
     );
   });
 
-  test('one changed character is always detected', () => {
-    fc.assert(
+  test('one changed character is always detected', async () => {
+    await fc.assert(
       fc.property(bytes32, fc.nat(57), fc.nat(31), (bytes, position, letter) => {
         for (const [text, decode] of [
           [encodeKey(bytes), decodeKey],

@@ -1,5 +1,5 @@
 import { txIdUuidV7 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { expectThrown } from '../expect-code.ts';
 
@@ -8,10 +8,10 @@ test('the example in RFC 9562 is reproduced', () => {
   expect(txIdUuidV7(0x017f22e279b0, random)).toBe('017f22e2-79b0-7cc3-98c4-dc0c0c07398f');
 });
 
-test('every id has the form of a version 7 UUID and sorts by time', () => {
+test('every id has the form of a version 7 UUID and sorts by time', async () => {
   const time = fc.nat(2 ** 48 - 1);
   const random = fc.uint8Array({ minLength: 10, maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(time, time, random, random, (earlier, later, left, right) => {
       const id = txIdUuidV7(earlier, left);
       expect(id).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/);
@@ -26,9 +26,9 @@ test('the random bytes are not modified', () => {
   expect(random).toEqual(new Uint8Array(10).fill(255));
 });
 
-test('the random bytes may be at any offset in a larger buffer', () => {
+test('the random bytes may be at any offset in a larger buffer', async () => {
   const draw = fc.uint8Array({ minLength: 10, maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.nat(2 ** 48 - 1), draw, fc.nat(), (nowMs, drawn, position) => {
       const start = position % (drawn.length - 9);
       const alone = txIdUuidV7(nowMs, drawn.slice(start, start + 10));
@@ -52,9 +52,9 @@ test('an invalid time or a wrong number of random bytes is rejected', () => {
   expectThrown(() => txIdUuidV7(0, new Uint8Array(20), -1), 'BAD_TX_ID');
 });
 
-test('the reused buffer gives the same ids as string formatting', () => {
+test('the reused buffer gives the same ids as string formatting', async () => {
   const random = fc.uint8Array({ minLength: 10, maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(0, 1, 1_766_530_800_000, 2 ** 48 - 1), random, (timeMs, bytes) => {
       const marked = Buffer.from(bytes);
       marked[0] = 0x70 | (marked[0]! & 0x0f);

@@ -72,7 +72,7 @@ export class KeyVersions {
     while (step.done !== true) step = search.next(probe(step.value));
     const needsQuorumCheck = this.startsAtNewest(query);
     const positions: VersionPosition[] = [];
-    for (let version = step.value; version > after && version < before; ) {
+    for (let version = step.value; version > after && version < before;) {
       const endsEarly = isLate && positions.length > 0 && !found.has(version);
       if (positions.length === limit || endsEarly)
         return { positions, isTruncated: true, needsQuorumCheck };

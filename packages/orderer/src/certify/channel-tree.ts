@@ -171,7 +171,7 @@ export class ChannelTree {
     const { crypto, stored, hashOf } = this.#deps;
     const whole = this.#height - (this.#height % TILE_WIDTH);
     this.#frontier ??= Frontier.at(crypto, this.read, Math.min(stored.covered, whole));
-    for (let blocksRead = 0; !this.isComplete && !this.#isWriting && !isOver(blocksRead); ) {
+    for (let blocksRead = 0; !this.isComplete && !this.#isWriting && !isOver(blocksRead);) {
       const number = this.#frontier.size;
       const [known] = this.#isDistrusted ? [null] : stored.hashes(number, number + 1);
       const hash = (known as Hash | null) ?? hashOf(number);

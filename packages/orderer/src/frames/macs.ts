@@ -216,7 +216,7 @@ function withoutBodies(pieces: Pieces): Uint8Array | null {
    * Advances by `count` bytes, crossing pieces as needed. Returns false if too few bytes remain.
    */
   const pass = (count: number, isCovered: boolean): boolean => {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const bytes = pieces[piece];
       if (bytes === undefined) return false;
       const end = offset + Math.min(left, bytes.length - offset);

@@ -107,7 +107,7 @@ function runsIn(numbers: Iterable<number>, countMax: number) {
 /** Splits a reply into at most `countMax` unverified blocks. */
 function splitBlocks(reply: Uint8Array | null, countMax: number): Uint8Array[] {
   const blocks: Uint8Array[] = [];
-  for (let rest = reply; rest !== null && rest.length > 0 && blocks.length < countMax; ) {
+  for (let rest = reply; rest !== null && rest.length > 0 && blocks.length < countMax;) {
     const header = decodeHeader(rest.subarray(0, HEADER_BYTES));
     if (header instanceof LedgerError) break;
     blocks.push(rest.subarray(0, BODY_OFFSET + header.bodyBytes));

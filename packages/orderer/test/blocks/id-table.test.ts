@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { IdTable, NO_LOCATION } from '../../src/blocks/id-table.ts';
 
@@ -8,9 +8,9 @@ function tableOf(ids: readonly Buffer[], seed: number): IdTable {
 }
 
 describe('the id table', () => {
-  test('behaves like a map under any sets, replacements and deletions', () => {
+  test('behaves like a map under any sets, replacements and deletions', async () => {
     const action = fc.record({ id: fc.nat(400), kind: fc.constantFrom('set', 'set', 'delete') });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 3_000 }), fc.nat(), (actions, seed) => {
         const ids: Buffer[] = [];
         const table = tableOf(ids, seed);

@@ -1,7 +1,7 @@
 import { type Block, leavesOf } from '@cairn/ledger';
 import { nodeCrypto } from '@cairn/platform';
 import type { IndexBatch } from '@cairn/store';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { IndexBacklog } from '../../src/blocks/index-backlog.ts';
 import { blockOf, encoded } from '../support/submission-fixture.ts';
@@ -109,9 +109,9 @@ describe('the index backlog', () => {
     expect(bytes).toBeLessThan(limits.batchBytes);
   });
 
-  test('indexes every transaction once and in order, for any sequence of operations', () => {
+  test('indexes every transaction once and in order, for any sequence of operations', async () => {
     const steps = fc.array(fc.record({ add: fc.nat(4), size: fc.integer({ min: 1, max: 12 }) }));
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (list) => {
         const backlog = new IndexBacklog(limits);
         const added: string[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { TransactionIds } from '../../src/blocks/transaction-ids.ts';
 import { blockOf, encoded } from '../support/submission-fixture.ts';
@@ -39,12 +39,12 @@ describe('the ids that are not yet in the id index', () => {
     expect(find(ids, 'b')).toBeUndefined();
   });
 
-  test('match the log after any appends and truncations', () => {
+  test('match the log after any appends and truncations', async () => {
     const step = fc.record({
       cut: fc.nat(3),
       ids: fc.uniqueArray(fc.nat(20), { minLength: 1, maxLength: 4 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 15 }), (steps) => {
         const ids = new TransactionIds(7);
         const log: { number: number; ids: string[]; block: ReturnType<typeof block> }[] = [];

@@ -1,6 +1,6 @@
 import type { HardState, Index } from '@cairn/raft';
 import type { ChannelStore, ChannelWrite } from '@cairn/store';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { mergeWrites } from '../../src/channel/turn-scheduler.ts';
 
@@ -68,8 +68,8 @@ function writesOf(list: readonly Step[], first: number): ChannelWrite[] {
 }
 
 describe('merged writes', () => {
-  test('leave the same log and hard state as sequential writes', () => {
-    fc.assert(
+  test('leave the same log and hard state as sequential writes', async () => {
+    await fc.assert(
       fc.property(steps, fc.nat(6), (list, first) => {
         const writes = writesOf(list, first);
         const start: Log = {

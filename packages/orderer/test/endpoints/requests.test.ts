@@ -2,7 +2,7 @@
 
 import { utf8 } from '@cairn/ledger';
 import { timeoutMsOf, waitMsOf } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { rangeOf, readDeliverRequest } from '../../src/read/deliver.ts';
 
@@ -49,8 +49,8 @@ describe('a deliver request', () => {
     expect(read(json)).toBeNull();
   });
 
-  test('with arbitrary bytes is either parsed as a range or rejected', () => {
-    fc.assert(
+  test('with arbitrary bytes is either parsed as a range or rejected', async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.uint8Array(), fc.json().map(utf8)), (bytes) => {
         expect(() => readBytes(bytes)).not.toThrow();
       }),

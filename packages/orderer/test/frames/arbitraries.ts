@@ -1,6 +1,6 @@
 /** fast-check arbitraries for the Raft messages that have their own frames. */
 import type { Entry, Index, MemberId, SnapshotMeta, Term } from '@cairn/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { FramedMessage } from '../../src/frames/index.ts';
 
 const safe = fc.maxSafeNat();

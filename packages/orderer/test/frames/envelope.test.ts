@@ -1,5 +1,5 @@
 import type { MemberId } from '@cairn/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { envelopeBytes, type FrameKind, frameWriter } from '../../src/frames/envelope.ts';
 import {
@@ -36,8 +36,8 @@ function opened(bytes: Uint8Array): Frame {
 }
 
 describe('the envelope', () => {
-  test('round-trips with any body', () => {
-    fc.assert(
+  test('round-trips with any body', async () => {
+    await fc.assert(
       fc.property(
         fc.record({ kind, members }),
         fc.record({ channelId, node, directory }),
@@ -62,9 +62,9 @@ describe('the envelope', () => {
     expect(Buffer.from(bytes).toString('hex')).toBe(expected.replaceAll(' ', ''));
   });
 
-  test('with one byte changed is rejected, or decodes to something else', () => {
+  test('with one byte changed is rejected, or decodes to something else', async () => {
     const bytes = frameOf({ kind: 'vote', members: [2] });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.nat({ max: 255 }), (position, value) => {
         const changed = changedAt(bytes, position, value);
         const frame = openFrame(changed);
@@ -77,12 +77,12 @@ describe('the envelope', () => {
     );
   });
 
-  test('is rejected without throwing if it is truncated anywhere', () => {
+  test('is rejected without throwing if it is truncated anywhere', async () => {
     const bytes = frameOf({ kind: 'vote', members: [2, 3] });
     for (let length = 0; length < bytes.length; length++) {
       expect(openFrame(bytes.subarray(0, length))).toBeTypeOf('string');
     }
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (any) => {
         expect(openFrame(any)).toBeDefined();
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { envelopeBytes, type Frame, frameWriter } from '../../src/frames/envelope.ts';
 import {
@@ -39,14 +39,14 @@ describe('splitting', () => {
     expect(splitFrame(frame, 1, 199)).toHaveLength(2);
   });
 
-  test('produces fragments that fit, and that reassemble in any order and with duplicates', () => {
+  test('produces fragments that fit, and that reassemble in any order and with duplicates', async () => {
     const scenario = fc.record({
       length: fc.integer({ min: envelopeBytes, max: 5000 }),
       max: fc.integer({ min: 100, max: 3000 }),
       frameId: fc.nat({ max: 0xffffffff }),
-      order: fc.infiniteStream(fc.nat()),
+      order: fc.iterator(fc.nat(), { minLength: Number.POSITIVE_INFINITY }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(scenario, ({ length, max, frameId, order }) => {
         const frame = frameOf(length);
         const pieces = splitFrame(frame, frameId, max);
@@ -165,8 +165,8 @@ describe('reassembly', () => {
     expect(results).toEqual([{ kind: 'partial' }, rejected]);
   });
 
-  test('never throws, and never returns a frame that was not sent', () => {
-    fc.assert(
+  test('never throws, and never returns a frame that was not sent', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
         const writer = frameWriter('fragment', origin);
         writer.put(bytes);

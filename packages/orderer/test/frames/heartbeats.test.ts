@@ -1,5 +1,5 @@
 import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { envelopeBytes } from '../../src/frames/envelope.ts';
 import { decodeHeartbeats, type Heartbeat, NO_START, openFrame } from '../../src/frames/index.ts';
@@ -65,8 +65,8 @@ function one(count: number, payloadBytesMax = 1_000_000): Uint8Array {
 }
 
 describe('a heartbeat frame', () => {
-  test('carries the heartbeats of all channels, in order, in messages that fit', () => {
-    fc.assert(
+  test('carries the heartbeats of all channels, in order, in messages that fit', async () => {
+    await fc.assert(
       fc.property(anySender, heartbeats, fc.integer({ min: 154, max: 2000 }), (from, sent, max) => {
         const frames = encodeHeartbeatFrames(from, sent, max);
         expect(frames.every((frame) => frame.length <= max)).toBe(true);
@@ -125,8 +125,8 @@ describe('a heartbeat frame', () => {
     expect(decode(frame!)).toMatchObject({ wallMs: 0 });
   });
 
-  test('never throws for any bytes', () => {
-    fc.assert(
+  test('never throws for any bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), (bytes) => {
         expect(decode(Buffer.concat([one(1).subarray(0, envelopeBytes), bytes]))).toBeDefined();
       }),
@@ -134,8 +134,8 @@ describe('a heartbeat frame', () => {
     );
   });
 
-  test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
-    fc.assert(
+  test('has a unique encoding: any bytes that decode re-encode to themselves', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.nat({ max: 255 }), (position, value) => {
         const changed = changedAt(one(3), position, value);
         const decoded = decode(changed);

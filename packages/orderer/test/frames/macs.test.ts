@@ -6,7 +6,7 @@ import { nodeCrypto } from '@cairn/platform';
 import type { Entry, Index, MemberId, Term } from '@cairn/raft';
 import { encodeHeartbeatFrames } from '@cairn/test/support/heartbeat-frames';
 import { joinPieces, type Payload } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   type AuthenticatedFrame,
@@ -164,7 +164,7 @@ describe('a frame with MACs', () => {
     expect(isFrom(longer, atBob)).toBe(false);
   });
 
-  test('never throws for any bytes', () => {
+  test('never throws for any bytes', async () => {
     const frames = [coded(heartbeats(), toBob), coded(appendOf([300], [2, 3]), toBob, toCarol)];
     for (const bytes of frames) {
       for (let length = 0; length < bytes.length; length++) {
@@ -172,11 +172,11 @@ describe('a frame with MACs', () => {
       }
     }
     const any = fc.uint8Array({ maxLength: 300 });
-    fc.assert(fc.property(any, (bytes) => !isFrom(bytes, atBob)));
+    await fc.assert(fc.property(any, (bytes) => !isFrom(bytes, atBob)));
     const changes = fc.array(fc.tuple(fc.nat({ max: 400 }), fc.nat({ max: 255 })), {
       minLength: 1,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...frames), changes, (bytes, each) => {
         const changed = Uint8Array.from(bytes);
         for (const [at, value] of each) changed[at % changed.length] = value;

@@ -1,5 +1,5 @@
 import { parseTraceparent } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { frameWriter } from '../../src/frames/envelope.ts';
 import {
@@ -66,16 +66,16 @@ function describeNotice<Notice extends object>(
   };
 
   describe(`a ${name} notice`, () => {
-    test('round-trips', () => {
-      fc.assert(
+    test('round-trips', async () => {
+      await fc.assert(
         fc.property(notice, (sent) => {
           expect(read(encode(origin, sent))).toEqual(sent);
         }),
       );
     });
 
-    test('is rejected if it is truncated or has an extra byte', () => {
-      fc.assert(
+    test('is rejected if it is truncated or has an extra byte', async () => {
+      await fc.assert(
         fc.property(notice, (sent) => {
           const frame = encode(origin, sent);
           for (let length = 0; length < frame.length; length++) {
@@ -87,8 +87,8 @@ function describeNotice<Notice extends object>(
       );
     });
 
-    test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
-      fc.assert(
+    test('has a unique encoding: any bytes that decode re-encode to themselves', async () => {
+      await fc.assert(
         fc.property(notice, fc.nat(), fc.nat({ max: 255 }), (sent, position, value) => {
           const changed = changedAt(encode(origin, sent), position, value);
           const frame = openFrame(changed);

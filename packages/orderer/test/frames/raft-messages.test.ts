@@ -1,6 +1,6 @@
 import type { Entry, Index, MemberId, Message, Term } from '@cairn/raft';
 import { joinPieces } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { envelopeBytes, type Frame } from '../../src/frames/envelope.ts';
 import {
@@ -60,8 +60,8 @@ function membersOf({ bytes, memberCount }: Frame): MemberId[] {
 }
 
 describe('a Raft message', () => {
-  test('round-trips', () => {
-    fc.assert(
+  test('round-trips', async () => {
+    await fc.assert(
       fc.property(fc.record({ channelId, node, directory }), message, (from, sent) => {
         const frame = wholeFrame(from, sent);
         expect(openFrame(frame)).toMatchObject(from);
@@ -71,8 +71,8 @@ describe('a Raft message', () => {
     );
   });
 
-  test('has a unique encoding: any bytes that decode re-encode to themselves', () => {
-    fc.assert(
+  test('has a unique encoding: any bytes that decode re-encode to themselves', async () => {
+    await fc.assert(
       fc.property(message, fc.nat(), fc.nat({ max: 255 }), (sent, position, value) => {
         const changed = changedAt(wholeFrame(origin, sent), position, value);
         const decoded = decode(changed);
@@ -86,8 +86,8 @@ describe('a Raft message', () => {
     );
   });
 
-  test('never throws for any bytes', () => {
-    fc.assert(
+  test('never throws for any bytes', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 400 }), (bytes) => {
         const body = wholeFrame(origin, appendOf([])).subarray(0, envelopeBytes);
         expect(decode(Buffer.concat([body, bytes]))).toBeDefined();
@@ -96,8 +96,8 @@ describe('a Raft message', () => {
     );
   });
 
-  test('is rejected if it is truncated or has an extra byte', () => {
-    fc.assert(
+  test('is rejected if it is truncated or has an extra byte', async () => {
+    await fc.assert(
       fc.property(message, (sent) => {
         const frame = wholeFrame(origin, sent);
         for (let length = 0; length < frame.length; length++) {

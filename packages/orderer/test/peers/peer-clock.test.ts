@@ -1,5 +1,5 @@
 import { formatDuration, medianClock } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { PeerClock } from '../../src/peers/peer-clock.ts';
 
@@ -96,7 +96,7 @@ describe('the median of clocks', () => {
   const right = fc.integer({ min: -5, max: 5 });
   const wrong = fc.oneof(fc.maxSafeInteger(), fc.constantFrom(null, 0, Number.MAX_SAFE_INTEGER));
 
-  test('is within the range of the correct clocks, whatever a minority reports', () => {
+  test('is within the range of the correct clocks, whatever a minority reports', async () => {
     const clocks = fc
       .integer({ min: 0, max: 4 })
       .chain((faulty) =>
@@ -105,7 +105,7 @@ describe('the median of clocks', () => {
           fc.array(wrong, { minLength: faulty, maxLength: faulty }),
         ),
       );
-    fc.assert(
+    await fc.assert(
       fc.property(clocks, ([good, bad]) => {
         const median = medianClock([...bad, ...good]);
         expect(median).toBeGreaterThanOrEqual(Math.min(...good));
@@ -114,13 +114,13 @@ describe('the median of clocks', () => {
     );
   });
 
-  test('is never ahead of the correct clocks if only a minority is wrong, however many clocks are unknown', () => {
+  test('is never ahead of the correct clocks if only a minority is wrong, however many clocks are unknown', async () => {
     const clocks = fc.tuple(
       fc.array(right, { minLength: 1, maxLength: 5 }),
       fc.array(wrong, { maxLength: 4 }),
       fc.integer({ min: 0, max: 4 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(clocks, ([good, bad, unknown]) => {
         const all = [...good, ...bad, ...Array.from({ length: unknown }, () => null)];
         fc.pre(bad.length < all.length / 2);

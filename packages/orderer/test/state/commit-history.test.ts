@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CommitHistory } from '../../src/state/commit-history.ts';
 
@@ -9,9 +9,9 @@ test('the index at the start counts as committed long ago', () => {
   expect(new CommitHistory(7).commitAt(-60_000)).toBe(7);
 });
 
-test('a commit is never dated too late, and at most a tenth of a second too early', () => {
+test('a commit is never dated too late, and at most a tenth of a second too early', async () => {
   const gapsMs = fc.array(fc.oneof(fc.nat(30), fc.nat(3_000)), { maxLength: 300 });
-  fc.assert(
+  await fc.assert(
     fc.property(gapsMs, fc.nat(SPAN_MS), (gaps, agoMs) => {
       const history = new CommitHistory(0);
       const timesMs: number[] = [];

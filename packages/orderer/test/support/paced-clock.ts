@@ -38,7 +38,7 @@ export class PacedClock implements Clock {
   }
 
   runFor(durationMs: number): void {
-    for (const endMs = this.nowMs + durationMs; this.#timers[0]!.atMs <= endMs; ) {
+    for (const endMs = this.nowMs + durationMs; this.#timers[0]!.atMs <= endMs;) {
       const { atMs, callback } = this.#timers.shift()!;
       const startMs = Math.max(this.nowMs, atMs);
       this.nowMs = startMs;

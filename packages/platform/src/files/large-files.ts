@@ -207,7 +207,7 @@ export async function syncWhileCopying(
 ): Promise<void> {
   const finished = copying.then(() => true);
   try {
-    for (let isFinished = false; !isFinished; ) {
+    for (let isFinished = false; !isFinished;) {
       isFinished = await Promise.race([finished, sleep(SYNC_INTERVAL_MS, false)]);
       const file = await open(path, SYNC_FLAGS).catch((error: NodeJS.ErrnoException) => {
         // The copy may not have created the file yet.

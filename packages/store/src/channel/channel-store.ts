@@ -459,7 +459,7 @@ export class StoredChannel implements CatalogEntry {
     let number = resumeIn(blocks, from);
     for (; number < this.kept; number = nextPruneBoundary(number)) yield* this.#scrubPruned(number);
     for (; number <= committed; number += 1) yield this.#scrubBlock(number);
-    for (const sweep = this.tree.sweep(); ; ) {
+    for (const sweep = this.tree.sweep(); ;) {
       const step = stepOf({ part: blocks, number: committed }, () => sweep.next().value ?? 0);
       if (step.bytes === 0 && step.damage === null) return;
       yield step;

@@ -171,7 +171,7 @@ function* readIndexPages(disk: Disk, channel: StoredChannel): Generator<Uint8Arr
 /** Reads every record that the conversion needs. Throws `RECORD_DAMAGED` if one is damaged. */
 function survey(disk: Disk, channel: StoredChannel, legacy: LegacyIndex, sortedPages: number) {
   if (channel.index.needsRebuild) throw damagedIndex(channel, 'incomplete');
-  for (let id = ''; id < (legacy.greatestId ?? ''); )
+  for (let id = ''; id < (legacy.greatestId ?? '');)
     id = readLegacyPage(disk, channel, `${id}\0`).greatest;
   const { firstPage, nextPage, count, migration, pageBytes } = channel.index.manifest;
   const groups = Math.ceil((nextPage - firstPage) / sortedPages);
@@ -207,7 +207,7 @@ function insert(disk: Disk, channel: CatalogEntry, legacy: LegacyIndex, added: R
   const ids = [...added.keys()].sort();
   const last = legacy.greatestId ?? '';
   let { count } = legacy;
-  for (let next = 0; next < ids.length; ) {
+  for (let next = 0; next < ids.length;) {
     const first = ids[next]!;
     const isAboveAll = first > last;
     const page: LegacyPage =

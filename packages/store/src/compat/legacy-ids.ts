@@ -107,7 +107,7 @@ export class LegacyIds {
     const channel = this.#channel;
     const hash = new IdHash(hashKey);
     let count = 0;
-    for (let id = ''; id < (this.extent.greatestId ?? ''); ) {
+    for (let id = ''; id < (this.extent.greatestId ?? '');) {
       const [page] = legacyPagesAfter(this.#disk, channel, id, 1);
       if (page === undefined) throw damagedIndex(channel, 'missing');
       const { records } = page;

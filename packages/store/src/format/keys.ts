@@ -113,12 +113,7 @@ export const preparedNameOf = (key: Uint8Array): string =>
 
 /** Tables that hold a single record per channel. */
 type SingletonName =
-  | 'missingInArchive'
-  | 'indexManifest'
-  | 'kept'
-  | 'state'
-  | 'terms'
-  | 'unverified';
+  'missingInArchive' | 'indexManifest' | 'kept' | 'state' | 'terms' | 'unverified';
 type SingletonTable = (typeof TABLES)[SingletonName];
 
 export const singletonKey = (slot: number, table: SingletonTable): Uint8Array =>

@@ -151,7 +151,7 @@ export function* recordsIn(
   chunk = 1_000,
 ): Generator<DiskRecord, void> {
   const { from: start, to } = tableRange(slot, table);
-  for (let from = start; ; ) {
+  for (let from = start; ;) {
     const records = disk.range({ from, to, limit: chunk });
     yield* records;
     if (records.length < chunk) return;

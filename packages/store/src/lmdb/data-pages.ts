@@ -471,7 +471,7 @@ class PageChecker {
   #markReferenced(number: number, pages: number): void {
     const end = number + pages;
     this.#checkWithinFile(number, pages);
-    for (let at = number; at < end; ) {
+    for (let at = number; at < end;) {
       const byte = Math.floor(at / 8);
       const bit = at - byte * 8;
       const bits = Math.min(8 - bit, end - at);
@@ -539,7 +539,7 @@ class PageChecker {
 
   async #read(target: Buffer, number: number): Promise<void> {
     const position = number * this.#meta.pageBytes;
-    for (let done = 0; done < target.length; ) {
+    for (let done = 0; done < target.length;) {
       const rest = target.length - done;
       const { bytesRead } = await this.#file.read(target, done, rest, position + done);
       check(bytesRead > 0, number, 'is beyond the end of the file');

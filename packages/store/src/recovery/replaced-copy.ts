@@ -67,7 +67,7 @@ export class ReplacedCopy {
     if (record === undefined && copy.block(0) !== null) return null;
     const abandoned: Uint8Array[] = [];
     let firstAbandoned = 0;
-    for (let bytes = 0; record && bytes < BATCH_BYTES && removals.length < BATCH_BLOCKS; ) {
+    for (let bytes = 0; record && bytes < BATCH_BYTES && removals.length < BATCH_BLOCKS;) {
       const { key, value } = record;
       // A damaged key can have any length.
       const number = key.length === KEY_SUFFIX_OFFSET + 8 ? readU64(key, KEY_SUFFIX_OFFSET) : 0;

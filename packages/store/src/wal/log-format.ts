@@ -56,7 +56,7 @@ export function encodePayload(operations: readonly DiskOperation[], payloadBytes
 /** The operations share the memory of the payload, whose checksums must have been verified. */
 export function decodePayload(payload: Buffer): DiskOperation[] {
   const operations: DiskOperation[] = [];
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     const keyAt = at + OPERATION_HEADER_BYTES;
     const valueAt = keyAt + payload.readUInt16BE(at);
     const valueBytes = payload.readInt32BE(at + 2);

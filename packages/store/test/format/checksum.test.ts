@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { CRC32_RESIDUE } from '../../src/format/records.ts';
 
@@ -7,8 +7,8 @@ test('the checksum is the standard CRC-32', () => {
   expect(crc32(Buffer.from('123456789'))).toBe(0xcbf43926);
 });
 
-test('the checksum of any data followed by its own checksum is a constant', () => {
-  fc.assert(
+test('the checksum of any data followed by its own checksum is a constant', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.nat(), (bytes, bit) => {
       const record = Buffer.alloc(bytes.length + 4);
       record.set(bytes);

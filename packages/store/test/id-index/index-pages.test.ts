@@ -1,14 +1,14 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'vitest';
 import { CHECKSUM_BYTES, LEAF_BYTES } from '../../src/format/records.ts';
 import { buildPages } from '../../src/id-index/pages.ts';
 
-test('records that are written in place equal the concatenation of their fields', () => {
+test('records that are written in place equal the concatenation of their fields', async () => {
   const transaction = fc.record({
     id: fc.stringMatching(/^[!-~]{1,64}$/),
     leaf: fc.uint8Array({ minLength: 32, maxLength: 32 }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.maxSafeNat(), fc.array(transaction), (block, transactions) => {
       const ids = {
         bytes: Buffer.from(transactions.map(({ id }) => id.padEnd(64)).join('')),

@@ -12,7 +12,6 @@ import {
 import { createServer, Server } from 'node:net';
 import { fatal } from '@cairn/test/support/fatal';
 import { temporaryFolder } from '@cairn/test/support/folder';
-import { canBeUnprivileged } from '@cairn/test/support/privileges';
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openLmdbDisk, verifyStore } from '../../src/index.ts';
 import { bundleChild, startChild } from '../support/children.ts';
@@ -112,33 +111,28 @@ describe('a data directory', () => {
     expect(Buffer.compare(readFileSync(`${data}/data.mdb`), before)).toBe(0);
   });
 
-  const unprivilegedTest = test.skipIf(!canBeUnprivileged);
+  test('can be inspected and restored if it is read-only or belongs to another user', async () => {
+    const data = `${directory}/foreign`;
+    const disk = await open(data);
+    const channel = await openStore(disk);
+    await new Promise<void>((done) => channel.store.commit([nextWrite(channel, 1)], done));
+    await disk.close();
+    rmSync(`${data}/lock`, { recursive: true });
+    const program = await bundleChild('foreign-reader', directory);
+    const to = `${directory}/restored`;
+    mkdirSync(to);
+    if (process.getuid?.() === 0) chownSync(to, 65_534, 65_534);
+    chmodSync(directory, 0o755);
+    for (const name of ['data.mdb', 'lock.mdb']) chmodSync(`${data}/${name}`, 0o444);
+    chmodSync(data, 0o555);
+    const { output, errors } = await startChild([process.execPath, program, data, to]).ended;
+    chmodSync(data, 0o755);
+    expect(errors).toBe('');
+    expect(output).toBe('2\n');
+    await (await open(to)).close();
+  });
 
-  unprivilegedTest(
-    'can be inspected and restored if it is read-only or belongs to another user',
-    async () => {
-      const data = `${directory}/foreign`;
-      const disk = await open(data);
-      const channel = await openStore(disk);
-      await new Promise<void>((done) => channel.store.commit([nextWrite(channel, 1)], done));
-      await disk.close();
-      rmSync(`${data}/lock`, { recursive: true });
-      const program = await bundleChild('foreign-reader', directory);
-      const to = `${directory}/restored`;
-      mkdirSync(to);
-      if (process.getuid?.() === 0) chownSync(to, 65_534, 65_534);
-      chmodSync(directory, 0o755);
-      for (const name of ['data.mdb', 'lock.mdb']) chmodSync(`${data}/${name}`, 0o444);
-      chmodSync(data, 0o555);
-      const { output, errors } = await startChild([process.execPath, program, data, to]).ended;
-      chmodSync(data, 0o755);
-      expect(errors).toBe('');
-      expect(output).toBe('2\n');
-      await (await open(to)).close();
-    },
-  );
-
-  unprivilegedTest("is inspected unlocked without touching LMDB's lock file", async () => {
+  test("is inspected unlocked without touching LMDB's lock file", async () => {
     const data = `${directory}/shared`;
     const disk = await open(data);
     const channel = await openStore(disk);

@@ -1,7 +1,7 @@
 /** Random but valid updates, such as a Raft member could issue to its store. */
 
 import type { EntryKind, Index, Term } from '@cairn/raft';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ChannelUpdate, EntryToWrite, IndexBatch } from '../../src/index.ts';
 import { sourceOf } from './index-batch.ts';
 import { hardState, type ModelState, newestNumber } from './model.ts';

@@ -2,11 +2,7 @@
 import { exitCodes, OperationalError } from '@cairn/platform';
 
 export type SettingsErrorCode =
-  | 'CONFIG_INVALID'
-  | 'CONFIG_NOT_FOUND'
-  | 'SEED_EXPOSED'
-  | 'SEED_INVALID'
-  | 'SEED_NOT_FOUND';
+  'CONFIG_INVALID' | 'CONFIG_NOT_FOUND' | 'SEED_EXPOSED' | 'SEED_INVALID' | 'SEED_NOT_FOUND';
 
 /** The message names the file and explains what to do. */
 export class SettingsError extends OperationalError {

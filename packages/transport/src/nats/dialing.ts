@@ -71,7 +71,8 @@ function provideSocket(
   };
   return new Promise((_, reject) => {
     const removeAllListeners = socket.removeAllListeners.bind(socket);
-    socket.removeAllListeners = (...event) => removeAllListeners(...event).on('error', reject);
+    socket.removeAllListeners = (...event: [name?: string | symbol]) =>
+      removeAllListeners(...event).on('error', reject);
     socket.on('error', reject);
   });
 }

@@ -1,6 +1,6 @@
 import { anyCharacter } from '@cairn/test/support/any-character';
 import { SubjectTable } from '@cairn/test/support/memory';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   assertSubject,
@@ -45,8 +45,8 @@ const nearlyInboxes = fc
   .tuple(fc.constantFrom('_INBOX.', '_R_.', '_INBOX', ''), fc.array(character, { maxLength: 12 }))
   .map(([start, rest]) => start + rest.join(''));
 
-test('every valid reply subject is a valid bus subject that matches only itself', () => {
-  fc.assert(
+test('every valid reply subject is a valid bus subject that matches only itself', async () => {
+  await fc.assert(
     fc.property(nearlyInboxes, (subject) => {
       if (!isReplySubject(subject)) return;
       assertSubject(subject);

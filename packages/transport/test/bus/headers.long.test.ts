@@ -1,6 +1,6 @@
 import { anyCharacter } from '@cairn/test/support/any-character';
 import { encodeHeaders } from '@cairn/test/support/memory';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { headers as createHeaders } from 'nats';
 import { MsgHdrsImpl } from 'nats/lib/nats-base-client/headers.js';
 import { expect, test } from 'vitest';
@@ -41,8 +41,8 @@ function blockOf(statusText: string, pairs: readonly (readonly [string, string])
   return new TextEncoder().encode(`NATS/1.0${statusText}\r\n${text}\r\n`);
 }
 
-test('a header block is parsed as the nats library parses it', () => {
-  fc.assert(
+test('a header block is parsed as the nats library parses it', async () => {
+  await fc.assert(
     fc.property(status, lines, (statusText, pairs) => {
       const block = blockOf(statusText, pairs);
       const ours = headersIn(block);
@@ -58,11 +58,11 @@ test('a header block is parsed as the nats library parses it', () => {
   );
 });
 
-test('headers are encoded as the nats library encodes them', () => {
+test('headers are encoded as the nats library encodes them', async () => {
   const record = fc.dictionary(fc.stringMatching(/^[A-Za-z-]{1,8}$/), value, {
     noNullPrototype: true,
   });
-  fc.assert(
+  await fc.assert(
     fc.property(record, (headers) => {
       const theirs = createHeaders();
       for (const [each, text] of Object.entries(headers)) theirs.set(each, text);
@@ -76,12 +76,12 @@ test('headers are encoded as the nats library encodes them', () => {
   );
 });
 
-test('any bytes can be parsed, and names are matched only at the start of a line', () => {
+test('any bytes can be parsed, and names are matched only at the start of a line', async () => {
   const piece = fc.oneof(
     fc.constantFrom('\r\n', '\r', '\n', ':', ' ', 'NATS/1.0', 'Status', 'Nats-Msg-Id', '503'),
     fc.string({ unit: anyCharacter, maxLength: 4 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(piece, { maxLength: 30 }), (pieces) => {
       const text = pieces.join('');
       const found = headersIn(Buffer.from(text)).header('Nats-Msg-Id');

@@ -1,5 +1,5 @@
 import { matchesSubject, SubjectTable } from '@cairn/test/support/memory';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { assertSubject } from '../../src/bus/arrival-gate.ts';
 
@@ -21,13 +21,13 @@ test.each([
   expect(matchesSubject(pattern, subject)).toBe(matches);
 });
 
-test('a table returns exactly the matching entries, in insertion order', () => {
+test('a table returns exactly the matching entries, in insertion order', async () => {
   const token = fc.constantFrom('a', 'b', '*');
   const pattern = fc.array(token, { minLength: 1, maxLength: 3 }).map((tokens) => tokens.join('.'));
   const subject = fc
     .array(fc.constantFrom('a', 'b'), { minLength: 1, maxLength: 3 })
     .map((tokens) => tokens.join('.'));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(pattern), fc.array(fc.nat()), subject, (patterns, removals, requested) => {
       const table = new SubjectTable<number>();
       const entries = patterns.map((text, number) => ({

@@ -4,7 +4,7 @@
  */
 
 import { startNatsServer, type TestNatsServer } from '@cairn/test/support/nats-server';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { connect as connectBare, headers as createHeaders } from 'nats';
 import { Kind, Parser } from 'nats/lib/nats-base-client/parser.js';
 import { afterEach, describe, expect, test } from 'vitest';
@@ -223,8 +223,8 @@ describe('reading in chunks', () => {
     return Buffer.concat([Buffer.from(header), payload]);
   }
 
-  test('returns the messages that were sent, wherever the chunks end', () => {
-    fc.assert(
+  test('returns the messages that were sent, wherever the chunks end', async () => {
+    await fc.assert(
       fc.property(samples, splits, (sent, pieceBytes) => {
         const received = parse(piecesOf(Buffer.concat(sent.map(wireOf)), pieceBytes));
         expectSame(

@@ -6,7 +6,7 @@ import {
   transactionAt,
   utf8,
 } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeBatch, encodeBatch } from '../../src/index.ts';
 
@@ -28,8 +28,8 @@ function frame(count: number, ...parts: Uint8Array[]): Uint8Array {
 describe('a batch frame', () => {
   const two = [encoded('a', 'x'), encoded('b', 'y')];
 
-  test('holds exactly its transactions, encoded like a block body', () => {
-    fc.assert(
+  test('holds exactly its transactions, encoded like a block body', async () => {
+    await fc.assert(
       fc.property(payloads, (items) => {
         const members = items.map((payload, index) => {
           const transaction = { id: parseTxId(`t${index}`), payload };
@@ -99,9 +99,9 @@ describe('a batch frame', () => {
     expect(decodeBatch(bytes)).toMatchObject({ code });
   });
 
-  test('decoded from arbitrary bytes covers them exactly, or is rejected', () => {
+  test('decoded from arbitrary bytes covers them exactly, or is rejected', async () => {
     const parts = fc.array(fc.uint8Array({ maxLength: 12 }), { maxLength: 4 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(5), parts, (count, list) => {
         const read = decodeBatch(frame(count, ...list));
         if ('code' in read) return;

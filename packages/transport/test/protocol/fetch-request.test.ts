@@ -1,5 +1,5 @@
 import { TILE_WIDTH, VERSION_MAX } from '@cairn/ledger';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type FetchRequest, formatFetchRequest, parseFetchRequest } from '../../src/index.ts';
 
@@ -45,7 +45,7 @@ test.each(Object.values(examples).flatMap((each) => Object.entries(each)))(
   },
 );
 
-test('numbers survive a round trip over their whole range', () => {
+test('numbers survive a round trip over their whole range', async () => {
   const property = fc.property(fc.maxSafeNat(), fc.nat(), (block, index) => {
     const requests: FetchRequest[] = [
       { kind: 'block', number: block },
@@ -57,7 +57,7 @@ test('numbers survive a round trip over their whole range', () => {
     ];
     expect(requests.map(formatFetchRequest).map(parseFetchRequest)).toEqual(requests);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.each(['key a', 'key a limit=101 before=99999999999'])(

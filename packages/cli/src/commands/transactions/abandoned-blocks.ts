@@ -42,7 +42,7 @@ function listFiles(directory: string, channel: string): string[] {
 
 /** Yields each block, or why it is unreadable. Nothing can be located after a damaged header. */
 function* readBlocks(bytes: Uint8Array): Generator<Block | string> {
-  for (let offset = 0; offset < bytes.length; ) {
+  for (let offset = 0; offset < bytes.length;) {
     const header = decodeHeader(bytes.subarray(offset, offset + HEADER_BYTES));
     if (header instanceof LedgerError) return yield `from byte ${offset} on: ${header.message}`;
     const end = offset + BODY_OFFSET + header.bodyBytes;

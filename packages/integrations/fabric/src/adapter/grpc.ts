@@ -13,6 +13,7 @@ import { once, setMaxListeners } from 'node:events';
 import {
   createSecureServer,
   type Http2SecureServer,
+  type IncomingHttpHeaders,
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2';
@@ -208,7 +209,7 @@ export function createGrpcServer(
     session.once('close', () => signal.removeEventListener('abort', end));
     endBeforeLimit(session);
   });
-  server.on('stream', (stream, headers) => {
+  server.on('stream', (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => {
     const path = headers[':path'] ?? '';
     const method = Object.hasOwn(methods, path) ? methods[path] : undefined;
     serveStream(stream, method).catch(onError);

@@ -165,7 +165,7 @@ const handledExtensions = /^2\.5\.29\.(14|15|17|19|30|31|32|35|37)$|^1\.3\.6\.1\
 
 function readExtensions(element: Element | null): ReadonlyMap<string, Buffer> {
   const extensions = new Map<string, Buffer>();
-  for (const list = element && elementsOf(element.content); list?.isAtEnd === false; ) {
+  for (const list = element && elementsOf(element.content); list?.isAtEnd === false;) {
     const parts = new Elements(list.next(tags.sequence).content);
     const id = identifierIn(parts.next(tags.objectIdentifier));
     const isCritical = booleanIn(parts.optional(tags.boolean));

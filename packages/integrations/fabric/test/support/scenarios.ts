@@ -47,8 +47,7 @@ import { edit, withPolicy, withValue } from './random-updates.ts';
 
 /** An item in the Cairn channel: a transaction or a config block. */
 export type Event =
-  | { readonly id: string; readonly bytes: Buffer }
-  | { readonly config: 'changed' | 'recovered' };
+  { readonly id: string; readonly bytes: Buffer } | { readonly config: 'changed' | 'recovered' };
 
 export interface Scenario {
   readonly name: string;

@@ -91,7 +91,7 @@ export function* readBack(
   const ranges = blockRangesIn(lengths, TILE_WIDTH);
   if (ranges instanceof LedgerError) return damagedAt(from);
   const rangeOf = (number: number): ByteRange => ranges[number % TILE_WIDTH]!;
-  for (let number = from; number < to; ) {
+  for (let number = from; number < to;) {
     const { start } = rangeOf(number);
     const beganAtMs = clock.monotonicMs();
     let next = number + 1;

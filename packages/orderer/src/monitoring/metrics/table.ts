@@ -39,10 +39,7 @@ import {
 import type { Sample } from './weighted-histogram.ts';
 
 export type MetricRow =
-  | OrdererRow
-  | ChannelRow
-  | HistogramRow
-  | (typeof httpMetricTable)[keyof typeof httpMetricTable];
+  OrdererRow | ChannelRow | HistogramRow | (typeof httpMetricTable)[keyof typeof httpMetricTable];
 
 const perKindAndDirection = (help: string, read: (count: TrafficCount) => number): OrdererRow =>
   reading(['kind', 'direction'], help, ({ orderer }) =>

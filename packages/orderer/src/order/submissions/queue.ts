@@ -276,7 +276,7 @@ class UserLane {
   /** An atomic batch that exceeds `count` is taken whole if it is first, and otherwise stays. */
   take(count: number): Run[] {
     const taken: Run[] = [];
-    for (let left = count; left > 0 && this.#head < this.#runs.length; ) {
+    for (let left = count; left > 0 && this.#head < this.#runs.length;) {
       const run = this.#runs[this.#head]!;
       const to = run.request.isAtomic ? run.to : Math.min(run.to, run.from + left);
       if (to - run.from > left && taken.length > 0) break;

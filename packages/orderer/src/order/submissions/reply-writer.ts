@@ -81,7 +81,7 @@ function resultText(submissionResult: SubmissionResult, offset: number, isDated:
 /** Returns a serialized `RangesReply`. */
 export function rangesOf({ channel, channelId }: ChannelIdentity, parts: readonly Part[]): string {
   const ranges: string[] = [];
-  for (let from = 0; from < parts.length; ) {
+  for (let from = 0; from < parts.length;) {
     const first = parts[from]!;
     let { count } = first;
     for (from++; from < parts.length && extendsRange(first, count, parts[from]!); from++) {

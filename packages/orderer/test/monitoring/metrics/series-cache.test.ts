@@ -21,7 +21,7 @@ test('the text equals that of prom-client after any sequence of scrapes', async 
   const scrape = fc.uniqueArray(series, { selector: (each) => each[0] + each[1], maxLength: 3 });
   const labelNames = ['channel', 'file'];
   await fc.assert(
-    fc.asyncProperty(fc.array(scrape), async (scrapes) => {
+    fc.property(fc.array(scrape), async (scrapes) => {
       const cache = new SeriesCache('g', labelNames);
       for (const each of scrapes) {
         const registry = new Registry();

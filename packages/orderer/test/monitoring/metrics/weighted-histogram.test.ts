@@ -29,7 +29,7 @@ describe('a weighted histogram', () => {
     const quarters = fc.integer({ min: 0, max: 60 }).map((count) => count / 4);
     const observations = fc.array(fc.tuple(quarters, fc.integer({ min: 1, max: 20 })));
     await fc.assert(
-      fc.asyncProperty(observations, async (each) => {
+      fc.property(observations, async (each) => {
         const expected = (await theirs(each)).map(({ metricName, labels, value }) => ({
           metricName,
           labels,

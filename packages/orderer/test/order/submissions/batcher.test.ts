@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   type BatchSituation,
@@ -56,9 +56,9 @@ describe('a block', () => {
     expect(cut([1, 1, 1, 1, 1, 1])).toBe(5);
   });
 
-  test('holds the longest prefix of the queue that is within both limits', () => {
+  test('holds the longest prefix of the queue that is within both limits', async () => {
     const sizes = fc.array(fc.integer({ min: 1, max: 150 }), { minLength: 1, maxLength: 12 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, (list) => {
         const count = cut(list);
         const bytesOf = (length: number) =>

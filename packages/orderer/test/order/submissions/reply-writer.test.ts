@@ -1,5 +1,5 @@
 import { errorCodes, RESULT_BYTES_MAX } from '@cairn/transport';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   encodeRejection,
@@ -73,8 +73,8 @@ test('the timestamp of a block is included if it is known', () => {
   expect(receiptAt(0)).not.toHaveProperty('timestampMs');
 });
 
-test('a reply in range format is equivalent to one in line format, for any ids', () => {
-  fc.assert(
+test('a reply in range format is equivalent to one in line format, for any ids', async () => {
+  await fc.assert(
     fc.property(parts, (outcomes) => {
       const lines = linesOf(identity, outcomes)
         .split('\n')

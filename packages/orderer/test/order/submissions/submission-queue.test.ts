@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Run } from '../../../src/order/submissions/queue.ts';
 import { bodyParts, SubmissionQueue, splitRunBy } from '../../../src/order/submissions/queue.ts';
@@ -55,12 +55,12 @@ describe('the submission queue', () => {
     expect(idsIn(queue.take(5))).toEqual(['c']);
   });
 
-  test('behaves like a list under any pushes, takes and put-backs', () => {
+  test('behaves like a list under any pushes, takes and put-backs', async () => {
     const step = fc.oneof(
       fc.record({ push: fc.integer({ min: 1, max: 9 }) }),
       fc.record({ take: fc.nat(5), back: fc.boolean() }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 60 }), fc.nat(), (steps, seed) => {
         const queue = new SubmissionQueue(roomy, seed);
         let model: string[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { test } from 'vitest';
 import { type Sent, type Step, SubmissionModel } from '../../support/submission-model.ts';
 
@@ -59,8 +59,8 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   },
 ) as fc.Arbitrary<Step>;
 
-test('each waiter gets exactly one reply, which is always correct', () => {
-  fc.assert(
+test('each waiter gets exactly one reply, which is always correct', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 50 }), (steps) => {
       const model = new SubmissionModel();
       for (const each of steps) model.run(each);
