@@ -97,7 +97,7 @@ async function buildEntryPoints(workspace, subpaths, folder) {
   }
   const declarations = await bundle({
     input,
-    plugins: [dts({ dtsInput: true, tsconfig: false })],
+    plugins: [dts({ dtsOnly: true, generator: 'oxc', tsconfig: false })],
     output: { entryFileNames: '[name].d.cts', chunkFileNames: 'types-[hash].d.cts' },
   });
   return contentsOf([...declarations, ...wrappers], folder);
