@@ -146,7 +146,7 @@ export function resolveWriters(
 }
 
 export function describeUnknownWriter(clusterDir: ClusterDirectory, quotedName: string): string {
-  const unknown = `${quotedName} is neither a public key (U followed by 55 letters and digits) nor a user with a signing key in ${clusterDir.directory}. Create a user with "cairn user add"`;
+  const unknown = `${quotedName} is neither a public key (U followed by 55 letters and digits) nor a user with a signing key in ${clusterDir.directory}. Create a user with "cairn user add NAME"`;
   if (organizationOf(clusterDir) === null) return unknown;
   return `${unknown}. For another organization's writer, add that organization's latest file`;
 }
