@@ -240,7 +240,7 @@ ${body}`;
     const { output } = run(process.execPath, '-e', "require('@cairn/client/internal')");
     expect(output).toContain('ERR_PACKAGE_PATH_NOT_EXPORTED');
     const entry = join(project, 'node_modules/@cairn/client/packages/client/dist/index.d.cts');
-    expect(readFileSync(entry, 'utf8')).toMatch(/@deprecated.*\ndeclare const findTarget:/);
+    expect(readFileSync(entry, 'utf8')).toMatch(/@deprecated.*\nexport declare const findTarget:/);
   });
 
   test('proofs verify in a browser bundle without Node.js APIs', async () => {

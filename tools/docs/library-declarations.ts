@@ -145,6 +145,8 @@ function readMembers(checker: Checker, name: string, symbol: Declared): Declarat
   const members = checker
     .getPropertiesOfType(checker.getDeclaredTypeOfSymbol(symbol))
     .filter((member) => isOwn(member) && /^[a-z]\w*$/i.test(member.name) && !isDeprecated(member))
+    // The compiler does not always keep the members of one declaration in their source order.
+    .sort((a, b) => resolveNodes(a)[0]!.pos - resolveNodes(b)[0]!.pos)
     .map((member) => {
       const mark = member.flags & SymbolFlags.Optional ? '?' : '';
       return readNodes(checker, `${member.name}${mark}`, resolveNodes(member));
