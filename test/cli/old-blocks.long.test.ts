@@ -182,6 +182,8 @@ test('during an archive outage, reads of pruned blocks are retryable and orderin
   transactionCount++;
   await serve();
   expect((await late).number).toBe(101);
+  // An orderer that checked the archive during the outage would warn about it for another minute.
+  for (const name of NAMES) await done('restart', name);
 });
 
 test('an orderer that lost its disk becomes a voter again, with all blocks', async () => {

@@ -32,6 +32,8 @@ buildah() { command buildah --root "$work/storage" --runroot "$work/run" "$@"; }
 create_base_image() {
   local certificates=/etc/ssl/certs/ca-certificates.crt
   IFS=:- read -r _ version release _ <<<"$1"
+  # An earlier release can have another base image.
+  rm -rf "$work/base" "$work/node"
   debootstrap --variant=minbase "$release" "$work/base"
   micromamba create --yes --quiet --prefix "$work/node" --override-channels --channel conda-forge \
     "nodejs=${version%%.*}"
