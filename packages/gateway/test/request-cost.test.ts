@@ -10,8 +10,8 @@ const receipt = { status: 200, channel, channelId, id: 'payment-17', ...position
 
 /** The counts include this test's client. Lower the limits when a change saves work. */
 const PROMISES_MAX = 35;
-/** Node.js 20 needs 10 ticks, and later versions fewer. A flowing request body adds three. */
-const TICKS_MAX = 11;
+/** Node.js 26.1 needs 9 ticks, and 26.15 needs 6. A flowing request body adds three. */
+const TICKS_MAX = 10;
 
 test('a submission stays within its budget of promises and ticks', async () => {
   const { orderers, url, close } = await serveGateway();
