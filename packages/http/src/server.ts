@@ -17,7 +17,7 @@ import { createServer as createSecureServer, Server as SecureServer } from 'node
 import type { AddressInfo } from 'node:net';
 import { exitCodes, OperationalError, realClock } from '@cairn/platform';
 import { contentTypes, type Rejection } from '@cairn/transport';
-import { getRequestListener } from '@hono/node-server';
+import { getRequestListener, RequestError } from '@hono/node-server';
 import type { Hono } from 'hono';
 import { applyIfMatch } from './caching.ts';
 import { type Caller, REQUEST_HEADER_BYTES_MAX } from './callers.ts';
@@ -137,7 +137,7 @@ function createGuardedListener(
     overrideGlobalObjects: true,
     // The adapter allows only 500 ms for the rest of a body, so `unread-body.ts` discards it instead.
     autoCleanupIncoming: false,
-    errorHandler: () => rejectWith('MALFORMED_REQUEST'),
+    errorHandler: rejectMalformed,
   });
   const reply = (caller: Caller, request: IncomingMessage, response: ServerResponse): void => {
     // The connection was closed while the request was queued.
@@ -166,6 +166,13 @@ function createGuardedListener(
     const options = { isFirst: caller.isFirst, isWrite: request.method === 'POST' };
     turns.run(caller.name, () => reply(caller, request, response), options);
   };
+}
+
+/** The adapter rejects a URL that it cannot parse, or that would resolve to another path. */
+function rejectMalformed(error: unknown): Response {
+  if (!(error instanceof RequestError)) return rejectWith('MALFORMED_REQUEST');
+  const message = `The request is malformed: ${error.message}. In a path, write a backslash as %5C, and the id .. as %22..%22.`;
+  return rejectWith('MALFORMED_REQUEST', { message });
 }
 
 function rejectEarly(response: ServerResponse, rejection: Rejection): void {

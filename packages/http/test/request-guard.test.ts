@@ -39,6 +39,17 @@ async function expectReached(lines: string[], body = '') {
   expect(reached).toBe(1);
 }
 
+test.each([
+  ['/keys/a\\b', 'Backslash in request path'],
+  ['/keys/%2e%2E', 'Encoded dot segment in request path'],
+  ['*', 'Invalid URL'],
+])('a request for %s is rejected with the cause', async (path, cause) => {
+  const lines = [`GET ${path} HTTP/1.1`, 'Host: localhost'];
+  await expectRejected(lines, 400, 'MALFORMED_REQUEST');
+  const { body } = await request(server.port, lines);
+  expect(JSON.parse(body).error.message).toContain(cause);
+});
+
 describe('a request for another host', () => {
   test.each([
     ['a name that resolves to this address', ['GET / HTTP/1.1', 'Host: evil.example:8080']],
