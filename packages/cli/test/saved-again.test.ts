@@ -143,7 +143,10 @@ const samples: readonly Sample[] = [
   { file: 'client.nk', kind: 'text', text: `${seed}\n`, read: publicKeyOf },
   ...['mychannel', 'audit'].map((name): Sample => {
     const text = ofCheckout(`channels/${name}.yaml`);
-    const read = (path: string) => parseChannelFile(path, readTextOrFail(path));
+    const read = (path: string) => ({
+      ...parseChannelFile(path, readTextOrFail(path)),
+      source: null,
+    });
     return { file: `${name}.yaml`, kind: 'yaml', text, read };
   }),
   { file: 'change.yaml', kind: 'yaml', text: change, read: readChangeFile },

@@ -14,6 +14,7 @@ export * from './settings/key-file.ts';
 export * from './settings/names.ts';
 export * from './settings/validate.ts';
 export {
+  linesOfValues,
   parseYaml,
   parseYamlFile,
   type SettingOverrides,

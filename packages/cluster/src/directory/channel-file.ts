@@ -14,6 +14,7 @@ import {
 import { exitCodes } from '@cairn/platform';
 import {
   CommandError,
+  linesOfValues,
   listFileStems,
   nameSchema,
   parseYamlFile,
@@ -97,7 +98,10 @@ const channelFileSchema = z.strictObject({
     .describe('Who may change the channel, and who may write to it.'),
 });
 
-export type ChannelFile = z.output<typeof channelFileSchema>;
+export interface ChannelFile extends z.output<typeof channelFileSchema> {
+  /** Locates the errors that depend on the cluster directory, which the schema cannot find. */
+  readonly source: { readonly path: string; readonly text: string };
+}
 
 /**
  * Returns the JSON Schema that editors load with `# yaml-language-server:
@@ -110,10 +114,17 @@ export function channelJsonSchema(): object {
 export const invalidFile = (message: string): CommandError =>
   new CommandError('CHANNEL_FILE_INVALID', exitCodes.usage, message);
 
+/** Returns an error with the file and line of the value at `keys`. */
+export const invalidValue = (
+  { source }: ChannelFile,
+  keys: readonly PropertyKey[],
+  reason: string,
+): CommandError => invalidFile(`${source.path}: ${linesOfValues(source.text)(keys)}: ${reason}.`);
+
 export function parseChannelFile(path: string, text: string): ChannelFile {
   const file = parseYamlFile(path, text, channelFileSchema, invalidFile);
   const stem = basename(path, extname(path));
-  if (file.channel === stem) return file;
+  if (file.channel === stem) return { ...file, source: { path, text } };
   throw invalidFile(
     `${path} defines the channel "${file.channel}". The file name must match the channel name.`,
   );

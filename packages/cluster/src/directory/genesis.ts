@@ -28,7 +28,7 @@ import {
   verificationFailed,
 } from '@cairn/toolkit';
 import { withFormerDefaults } from '../compat/old-directories.ts';
-import { type ChannelFile, invalidFile } from './channel-file.ts';
+import { type ChannelFile, invalidFile, invalidValue } from './channel-file.ts';
 import { forgetConsent } from './consent.ts';
 import { signingKeyOf } from './keys.ts';
 import { knownOrganizations, ordererKeyOf } from './organizations.ts';
@@ -57,26 +57,29 @@ function withOriginalKeys(clusterDir: ClusterDirectory, channel: string, names: 
   return names.map((name) => (isOrphaned(name) ? (orphans.shift() ?? name) : name));
 }
 
-function resolveWriterNames(clusterDir: ClusterDirectory, channel: string, names: string[]) {
+function resolveWriterNames(clusterDir: ClusterDirectory, file: ChannelFile, names: string[]) {
   if (!names.some(isName)) return names;
-  const entries = withOriginalKeys(clusterDir, channel, names);
-  return resolveWriters(clusterDir, entries, (reason) => invalidDefinition(channel, reason));
+  const entries = withOriginalKeys(clusterDir, file.channel, names);
+  return resolveWriters(clusterDir, entries, (reason, index) =>
+    invalidValue(file, ['policies', 'writers', 'keys', index], reason),
+  );
 }
 
 /**
- * Resolves a definition's members and writers. Signing keys that the definition omits come from `keyOf`, or
- * else from the cluster directory and its organization files.
+ * Resolves a definition's members and writers. Signing keys that the definition omits come from
+ * `keyOf`, or else from the cluster directory and its organization files.
  */
 export function resolveDefinition(
   clusterDir: ClusterDirectory,
-  { channel, members, batch, raft, policies: written }: ChannelFile,
+  file: ChannelFile,
   orderers: readonly string[],
   keyOf: (name: string) => string | undefined = () => undefined,
 ): ChannelWish {
-  const { admins, writers } = written;
+  const { channel, members, batch, raft } = file;
+  const { admins, writers } = file.policies;
   const policies = {
     ...(admins && { admins }),
-    ...(writers && { writers: { keys: resolveWriterNames(clusterDir, channel, writers.keys) } }),
+    ...(writers && { writers: { keys: resolveWriterNames(clusterDir, file, writers.keys) } }),
   };
   const organizations = knownOrganizations(clusterDir);
   const knownKeyOf = (name: string) =>

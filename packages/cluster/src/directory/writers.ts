@@ -126,10 +126,10 @@ export const isPublicKey = (text: string): boolean => !(decodeKey(text) instance
 export function resolveWriters(
   clusterDir: ClusterDirectory,
   names: readonly string[],
-  invalid: (reason: string) => Error,
+  invalid: (reason: string, index: number) => Error,
 ): string[] {
   const writers = names.every(isPublicKey) ? [] : knownWriters(clusterDir);
-  const keys = names.map((name) => {
+  const keys = names.map((name, index) => {
     const named = writers.filter((writer) => writer.name === name);
     const current = named.find(({ state }) => state === 'current' || state === 'unexported');
     if (current !== undefined || named.length === 0) return current?.key ?? name;
@@ -138,11 +138,14 @@ export function resolveWriters(
       state === 'removed'
         ? `${name} belongs to ${organization}, which was removed`
         : `${organization} has retired every key of ${name}`,
+      index,
     );
   });
-  return resolveSigningKeys(clusterDir, keys, (name) => {
-    throw invalid(describeUnknownWriter(clusterDir, name));
-  });
+  return keys.flatMap((key, index) =>
+    resolveSigningKeys(clusterDir, [key], (name) => {
+      throw invalid(describeUnknownWriter(clusterDir, name), index);
+    }),
+  );
 }
 
 export function describeUnknownWriter(clusterDir: ClusterDirectory, quotedName: string): string {

@@ -204,6 +204,10 @@ describe('init', () => {
   test.each([
     ['members: [nobody]', /"nobody" is not an orderer of this cluster/],
     ['batch: { preferredBytes: 655360 }', /largest block/],
+    [
+      'policies:\n  writers:\n    keys:\n      - client\n      - nobody',
+      /mychannel\.yaml: line 6: "nobody" is neither a public key/,
+    ],
     ['raft: { electionTicks: 1, heartbeatTicks: 2 }', /definition of channel mychannel is invalid/],
   ])('rejects an invalid definition: %s', (line, sentence) => {
     const { clusterDir, options, channelsDirectory } = setUp();
