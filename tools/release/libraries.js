@@ -62,7 +62,7 @@ try {
   const { node } = process.versions;
   const isSupported = node.localeCompare('${needed}', 'en', { numeric: true }) >= 0;
   if (error.code !== 'ERR_REQUIRE_ESM' || isSupported) throw error;
-  throw new Error(\`${specifier} needs Node.js ${needed} or newer; this is \${node}.\`);
+  throw new Error(\`${specifier} needs Node.js ${needed} or newer; this is \${node}. Install a newer version from https://nodejs.org.\`);
 }
 `;
 }

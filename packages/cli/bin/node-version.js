@@ -10,7 +10,7 @@ const [major, minor] = process.versions.node.split('.').map(Number);
 const [majorMin, minorMin] = needed.split('.').map(Number);
 if (major < majorMin || (major === majorMin && minor < minorMin)) {
   process.stderr.write(
-    `cairn: needs Node.js ${needed} or newer; this is ${process.versions.node}.\n`,
+    `cairn: needs Node.js ${needed} or newer; this is ${process.versions.node}. Install a newer version from https://nodejs.org.\n`,
   );
   process.exit(1);
 }

@@ -15,7 +15,7 @@ function runAs18(path: string): { readonly status: number | null; readonly stder
 }
 
 const engines = JSON.parse(readFileSync(pathOf('packages/client/package.json'), 'utf8')).engines;
-const sentence = `needs Node.js ${engines.node.replace('>=', '')} or newer; this is 18.20.8.`;
+const sentence = `needs Node.js ${engines.node.replace('>=', '')} or newer; this is 18.20.8. Install a newer version from https://nodejs.org.`;
 
 test.each(['packages/cli/bin/cairn.js', 'deploy/local/start.js', 'tools/build/build.js'])(
   '%s reports the required Node.js version',
