@@ -37,9 +37,15 @@ async function startTargets(workspace: Workspace, options: ReadsOptions): Promis
   const { systems, blocks, cold, pruned, transactions } = options;
   const parent = resolve(options.ledgers || workspace.folder);
   const targets: Target[] = [];
-  for (const checkout of systems.some((name) => name !== 'jetstream') ? options.checkouts : []) {
+  if (systems.some((name) => name !== 'jetstream')) {
     const ledger = await ledgerOf(parent, options);
-    targets.push(...(await startCairnTargets(workspace, checkout, ledger, options)));
+    // With identical code, a cluster that starts first and waits for the other measures slower.
+    const started = options.checkouts.map((checkout) =>
+      startCairnTargets(workspace, checkout, ledger, options),
+    );
+    // After a failure, the cleanup must also cover the cluster that is still starting.
+    await Promise.allSettled(started);
+    targets.push(...(await Promise.all(started)).flat());
   }
   // The same client of both checkouts runs back to back.
   targets.sort((a, b) => a.system.localeCompare(b.system, 'en'));
