@@ -230,3 +230,23 @@ test('a member that is cut off does not decide which checkpoint is the newest', 
       }
     }
   }));
+
+// The leader crashes before the followers learn of its last commit, so its successor is elected
+// with a lower height, and learns the right one only when it commits an entry of its own.
+test.each([1, 2, 3, 4, 5, 6])(
+  'a new leader reports no height before it has committed (seed %i)',
+  (seed) =>
+    play(seed, 3, async ({ cluster: { world, network }, leader, followers, writer, connect }) => {
+      const channels = Array.from({ length: 60 }, (_, at) => connect(followers[at % 3]));
+      for (const channel of channels) await channel.info();
+      for (const { name } of followers) network.addDelay(name, 20);
+      const { block } = await writer.submit('paid');
+      for (const { name } of followers) network.setCut(leader.name, name, true);
+      leader.crash();
+      const heights = channels.map(async (channel, at) => {
+        await world.sleep(10 * at);
+        return channel.height();
+      });
+      expect(new Set(await Promise.all(heights))).toEqual(new Set([block + 1]));
+    }),
+);

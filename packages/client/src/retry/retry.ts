@@ -143,9 +143,10 @@ interface Attempt {
 
 /**
  * A named member cannot confirm that a block does not exist, so the request would wait a second time
- * on another member.
+ * on another member. The header is never added, because on `info` it skips the quorum check.
  */
-const NO_WAIT_HEADERS: HeaderRecord = { [headerNames.waitMs]: '0' };
+const withoutWait = (headers: HeaderRecord): HeaderRecord =>
+  headerNames.waitMs in headers ? { ...headers, [headerNames.waitMs]: '0' } : headers;
 
 interface Caller<T> {
   resolve(value: T): void;
@@ -285,7 +286,7 @@ class PendingRequest<T> {
         headers:
           target === null
             ? headers
-            : { ...headers, ...(mustNotWait && NO_WAIT_HEADERS), [headerNames.detour]: 'true' },
+            : { ...(mustNotWait ? withoutWait(headers) : headers), [headerNames.detour]: 'true' },
       },
       (outcome) => {
         this.#open.delete(open);
