@@ -125,7 +125,7 @@ export class ReadChecker {
       counts.answered += 1;
       if (error === undefined && isTrue(reply, receipt)) return;
       const { id, place } = receipt;
-      const told = JSON.stringify(reply).slice(0, 300);
+      const told = JSON.stringify(reply).slice(0, 2_000);
       this.faults.push({
         check: 'C10',
         sentence: `${id} is in block ${place.block}; ${name}: ${told}`,
