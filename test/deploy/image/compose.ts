@@ -205,9 +205,11 @@ export function testCompose(): void {
     const usage = await readGroup(
       'memory.events memory/memory.max_usage_in_bytes memory/memory.oom_control',
     );
-    expect(usage, 'the limit was reached').toMatch(
-      new RegExp(`^(max [1-9]\\d*|${MEMORY_LIMIT_BYTES})$`, 'm'),
-    );
+    // Version 2 counts how often the limit was reached. Version 1 reports the peak usage, which can
+    // exceed the limit, because the kernel lets allocations through if they must not fail.
+    const peakBytes = Number(/^\d+$/m.exec(usage)?.[0] ?? 0);
+    const hasReachedLimit = /^max [1-9]/m.test(usage) || peakBytes >= MEMORY_LIMIT_BYTES;
+    expect(hasReachedLimit, `the limit was reached:\n${usage}`).toBe(true);
     expect(usage).toMatch(/^oom_kill 0$/m);
     expect(await admin.follow(inspect('orderer1', 'State.StartedAt'))).toBe(started);
     await admin.expectRecovered();
