@@ -66,13 +66,17 @@ const O_DSYNC = 0o10000;
 export function synchronousDescriptors(pid: number): number[] {
   return readdirSync(`/proc/${pid}/fd`)
     .map(Number)
-    .filter((descriptor) => {
-      const text = readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8');
-      const flags = Number.parseInt(/flags:\s*(\d+)/.exec(text)?.[1] ?? '0', 8);
-      return (flags & O_DSYNC) !== 0 && isFile(pid, descriptor);
-    });
+    .filter((descriptor) => isSynchronousFile(pid, descriptor));
 }
 
-function isFile(pid: number, descriptor: number): boolean {
-  return readlinkSync(`/proc/${pid}/fd/${descriptor}`).startsWith('/');
+function isSynchronousFile(pid: number, descriptor: number): boolean {
+  try {
+    const text = readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8');
+    const flags = Number.parseInt(/flags:\s*(\d+)/.exec(text)?.[1] ?? '0', 8);
+    return (flags & O_DSYNC) !== 0 && readlinkSync(`/proc/${pid}/fd/${descriptor}`).startsWith('/');
+  } catch (error) {
+    // The process keeps running, and may have closed the descriptor since it was listed.
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
+    throw error;
+  }
 }
