@@ -9,6 +9,7 @@
  * CAIRN_SEEDS=17,40 runs chosen sequences.
  */
 import { afterAll, describe, test, vi } from 'vitest';
+import { runSteps } from '../docs/story.ts';
 import { runStep } from './campaign/mistakes.ts';
 import { planSequence, type Step } from './campaign/plan.ts';
 import { Site } from './campaign/site.ts';
@@ -25,7 +26,8 @@ const CLUSTERS_MAX = 3;
 const SEQUENCES_PER_CLUSTER_MIN = 3;
 
 vi.setConfig({
-  testTimeout: STEP_TIMEOUT_MS,
+  // Each step has its own timeout.
+  testTimeout: 0,
   hookTimeout: STEP_TIMEOUT_MS,
   maxConcurrency: Math.min(CLUSTERS_MAX, Math.ceil(seeds.length / SEQUENCES_PER_CLUSTER_MIN)),
 });
@@ -56,14 +58,14 @@ describe.skipIf(obstacle !== null)(`a campaign${obstacle ? ` (${obstacle})` : ''
   const idle: Site[] = [];
   afterAll(() => Promise.all(idle.map((site) => site.deployment.close())));
 
-  test.concurrent.for(seeds)('the sequence of seed %i', async (seed, { signal }) => {
+  test.concurrent.for(seeds)('the sequence of seed %i', async (seed, { annotate }) => {
     const site = idle.pop() ?? (await Site.install());
+    const steps = planSequence(seed).map((step, at) => {
+      const name = `seed ${seed}, step ${at + 1}`;
+      return { name, run: () => runAndReport(site, step, name) };
+    });
     try {
-      for (const [at, step] of planSequence(seed).entries()) {
-        // A sequence that has timed out would otherwise slow down the next one.
-        signal.throwIfAborted();
-        await runAndReport(site, step, `seed ${seed}, step ${at + 1}`);
-      }
+      await runSteps(steps, STEP_TIMEOUT_MS, annotate);
     } catch (error) {
       await site.deployment.close();
       throw error;

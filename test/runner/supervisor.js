@@ -11,8 +11,8 @@ import { Admission } from './admission.js';
 import { STUCK_FILE } from './report.js';
 
 /**
- * A file is stuck if none of its tests or hooks has ended for this long. A step of a deployment times
- * out earlier, with its output. One test of a full campaign can take an hour.
+ * A file is stuck if none of its tests, hooks or story steps has ended for this long. A step of a
+ * deployment times out earlier, with its output. One test of a full campaign can take an hour.
  */
 const LIMIT_MINUTES = process.env.CAIRN_CAMPAIGN === 'full' ? 240 : 20;
 
@@ -58,6 +58,11 @@ export default class Supervisor {
       const error = abridge(`${message}\n${diff}`);
       process.stdout.write(`\nFAILING: ${test.fullName}\n${error}\n`);
     }
+  }
+
+  /** A story annotates its test after each step. */
+  onTestCaseAnnotate(test) {
+    this.#timers.get(test.module.moduleId)?.refresh();
   }
 
   onHookEnd({ entity }) {
