@@ -32,6 +32,7 @@ import {
   readResults,
   testsIn,
 } from './runner/report.js';
+import { claimCpuShare } from './runner/scheduling.js';
 import { findMissingTools, isStrict, mayInstall } from './runner/tools.js';
 
 const SHOWN_ERROR_CHARACTERS_MAX = 1_000;
@@ -241,6 +242,7 @@ say('\n── Tests');
 const isSelection = positionals.length > 0 || values.testNamePattern !== undefined;
 const selection = isLong ? 'long' : isSelection ? 'all' : 'quick';
 const isWholeLongSuite = isLong && !isSelection;
+if (isLong) claimCpuShare();
 const timesBefore = readCpuTimes();
 const hasAdmission = isWholeLongSuite && values.maxWorkers === undefined;
 const { files, exitCode } = await runVitest(selection, words, hasAdmission);
