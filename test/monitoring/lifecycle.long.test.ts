@@ -33,11 +33,13 @@ const RATE_WINDOW = '5s';
 const MACHINE_ALERTS = 'CairnEventLoopLag|CairnSlowDisk|CairnDiskFilling';
 /**
  * A new member drops the frames of its peers until it has replayed the configuration that lists them.
- * That burst keeps this alert pending for its window of two minutes, which is shorter than its delay.
- * The test scales that window down, so that only messages that are still being dropped count.
+ * If it is slow, it also counts the blocks that waited behind its backlog as skewed. Such a burst keeps
+ * an alert pending for its window of two minutes, which is shorter than its delay. The test scales that
+ * window down, so that only a lasting condition counts.
  */
-const DROP_ALERT = 'CairnMessagesDropped';
-const dropping = rules.find(({ alert }) => alert === DROP_ALERT)!.expr.replace('2m', RATE_WINDOW);
+const BURST_ALERTS = 'CairnMessagesDropped|CairnClocksApart';
+const scaledDown = (name: string): string =>
+  rules.find(({ alert }) => alert === name)!.expr.replace('2m', RATE_WINDOW);
 
 const program = findPrometheus(process.env);
 let cluster: LocalCluster;
@@ -134,9 +136,10 @@ async function expectDashboards(truth: Truth): Promise<void> {
       rate: await Promise.all(
         ratePanels.map(([name, id, ref]) => valuesOf(queryOf(name, id, ref))),
       ),
-      dropReasons: await labelsOf(dropping, 'reason'),
+      dropReasons: await labelsOf(scaledDown('CairnMessagesDropped'), 'reason'),
+      withClockSkew: await labelsOf(scaledDown('CairnClocksApart')),
       alerts: await labelsOf(
-        `group by (alertname) (ALERTS{alertname!~"${MACHINE_ALERTS}|${DROP_ALERT}"})`,
+        `group by (alertname) (ALERTS{alertname!~"${MACHINE_ALERTS}|${BURST_ALERTS}"})`,
         'alertname',
       ),
     };
@@ -159,6 +162,7 @@ async function expectDashboards(truth: Truth): Promise<void> {
       height: [[height], [height]],
       rate: [[rate], [rate], [rate]],
       dropReasons: [],
+      withClockSkew: [],
       alerts,
     });
   };
