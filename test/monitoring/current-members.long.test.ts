@@ -1,9 +1,11 @@
 /** Panels and rules count only current members, and never show a catch-up as throughput. */
 import { join } from 'node:path';
-import { describe, test } from 'vitest';
+import { describe, test, vi } from 'vitest';
 import { dashboards, fillVariables, panelsOf, prometheusFolder } from './dashboard-files.ts';
-import { hasPromtool } from './promtool.ts';
+import { hasPromtool, PROMTOOL_TIMEOUT_MS } from './promtool.ts';
 import { type Check, check, firing, queryOf } from './synthetic.ts';
+
+vi.setConfig({ testTimeout: PROMTOOL_TIMEOUT_MS });
 
 /** One orderer's series, in promtool's notation, with 21 scrapes that are 15 s apart. */
 type Copy = Readonly<Record<string, string>>;

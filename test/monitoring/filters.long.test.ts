@@ -4,11 +4,13 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, test } from 'vitest';
+import { describe, test, vi } from 'vitest';
 import { temporaryFolder } from '../support/folder.ts';
 import { allQueries, fillVariables, prometheusFolder, withFilter } from './dashboard-files.ts';
-import { hasPromtool } from './promtool.ts';
+import { hasPromtool, PROMTOOL_TIMEOUT_MS } from './promtool.ts';
 import { ALL, type Check, check, firing, queryOf, type State, seriesOf } from './synthetic.ts';
+
+vi.setConfig({ testTimeout: PROMTOOL_TIMEOUT_MS });
 
 const NOW_SECONDS = 330;
 const PROD = 'env="prod"';
@@ -41,7 +43,7 @@ function writeRules(rules: readonly object[]): string {
   return path;
 }
 
-describe.skipIf(!hasPromtool)('a filter that matches all targets', { timeout: 120_000 }, () => {
+describe.skipIf(!hasPromtool)('a filter that matches all targets', () => {
   test.each<[string, State, number]>([
     ['is healthy', {}, 0],
     ['has lost its spare', { down: [1] }, 1],
@@ -129,7 +131,7 @@ describe.skipIf(!hasPromtool)('a filter that matches all targets', { timeout: 12
   });
 });
 
-describe.skipIf(!hasPromtool)('custom target labels', { timeout: 120_000 }, () => {
+describe.skipIf(!hasPromtool)('custom target labels', () => {
   test("neither split a channel's alerts nor reach Alertmanager through them", () =>
     check(seriesIn({ down: [1] }), monitor, [
       [`count(${firing('channel="mychannel"')})`, NOW_SECONDS, 2],

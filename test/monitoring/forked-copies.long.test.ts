@@ -1,8 +1,10 @@
 /** Evaluates the dashboards and the alert rules for a recovered channel whose old majority has returned. */
-import { describe, test } from 'vitest';
-import { hasPromtool } from './promtool.ts';
+import { describe, test, vi } from 'vitest';
+import { hasPromtool, PROMTOOL_TIMEOUT_MS } from './promtool.ts';
 import { guideQueryOf } from './state-cases.ts';
 import { type Check, check, firing, queryOf } from './synthetic.ts';
+
+vi.setConfig({ testTimeout: PROMTOOL_TIMEOUT_MS });
 
 const [DEGRADED, UNKNOWN, UNAVAILABLE] = [1, 2, 3];
 const NOW_SECONDS = 180;

@@ -1,7 +1,7 @@
 /** Panels and alerts stay true through a restart of Prometheus, federation, and lost targets. */
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { dashboards, fillVariables, panelsOf } from './dashboard-files.ts';
-import { hasPromtool } from './promtool.ts';
+import { hasPromtool, PROMTOOL_TIMEOUT_MS } from './promtool.ts';
 import {
   ALL,
   type Check,
@@ -14,6 +14,8 @@ import {
   type State,
   seriesOf,
 } from './synthetic.ts';
+
+vi.setConfig({ testTimeout: PROMTOOL_TIMEOUT_MS });
 
 const [HEALTHY, DEGRADED, UNKNOWN] = [0, 1, 2];
 const HOUR_SECONDS = 3_600;

@@ -1,8 +1,10 @@
 /** Which sequences of faults page, and when. `inhibition.long.test.ts` covers Alertmanager's part. */
 import type { ProblemCode } from '@cairn/transport';
-import { describe, test } from 'vitest';
-import { hasPromtool } from './promtool.ts';
+import { describe, test, vi } from 'vitest';
+import { hasPromtool, PROMTOOL_TIMEOUT_MS } from './promtool.ts';
 import { ALL, check, ever, firing, type Phase, pages, type State, seriesOf } from './synthetic.ts';
+
+vi.setConfig({ testTimeout: PROMTOOL_TIMEOUT_MS });
 
 const repeat = (count: number, ...phases: Phase[]): Phase[] => Array(count).fill(phases).flat();
 const reporting = (code: ProblemCode, ...members: string[]): State => ({
@@ -102,7 +104,6 @@ const incidents: Readonly<Record<string, State>> = {
 
 test.skipIf(!hasPromtool)(
   'for every pair of incidents, in either order, exactly the outages raise an outage alert',
-  { timeout: 240_000 },
   () => {
     const monitor = { intervalSeconds: 30, marksStale: true };
     const all = Object.entries(incidents);

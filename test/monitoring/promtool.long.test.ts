@@ -11,7 +11,7 @@ import {
   ruleFiles,
   ruleTestsFolder,
 } from './dashboard-files.ts';
-import { hasPromtool, promtool } from './promtool.ts';
+import { hasPromtool, PROMTOOL_TIMEOUT_MS, promtool } from './promtool.ts';
 
 test.skipIf(!hasPromtool).each([
   ['config', ['prometheus.yml']],
@@ -21,11 +21,15 @@ test.skipIf(!hasPromtool).each([
   expect(isContent, text).toBe(true);
 });
 
-test.skipIf(!hasPromtool)('every rule passes its unit test', { timeout: 600_000 }, () => {
-  const files = readdirSync(ruleTestsFolder);
-  const { isContent, text } = promtool(['test', 'rules', ...files], ruleTestsFolder);
-  expect(isContent, text).toBe(true);
-});
+test.skipIf(!hasPromtool)(
+  'every rule passes its unit test',
+  { timeout: PROMTOOL_TIMEOUT_MS },
+  () => {
+    const files = readdirSync(ruleTestsFolder);
+    const { isContent, text } = promtool(['test', 'rules', ...files], ruleTestsFolder);
+    expect(isContent, text).toBe(true);
+  },
+);
 
 const steady = { height: '900+5x60', transactions_total: '500+5x60' };
 const restored = { height: '900+0x40 700+0x20', transactions_total: '0+0x60', size: '3x40 0x20' };

@@ -2,9 +2,11 @@
  * Evaluates the dashboards' queries and the alerts' recording rule on the same series, for
  * combinations of observers that would take too long to stage.
  */
-import { describe, test } from 'vitest';
-import { hasPromtool } from './promtool.ts';
+import { describe, test, vi } from 'vitest';
+import { hasPromtool, PROMTOOL_TIMEOUT_MS } from './promtool.ts';
 import { check, queryOf } from './synthetic.ts';
+
+vi.setConfig({ testTimeout: PROMTOOL_TIMEOUT_MS });
 
 const [HEALTHY, DEGRADED, UNKNOWN, UNAVAILABLE] = [0, 1, 2, 3];
 

@@ -1,9 +1,11 @@
 /** Without the rule files, no panel shows a false zero, and the panels that need them say so. */
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { dashboards, fillVariables, metricsIn, panelsOf, rules } from './dashboard-files.ts';
-import { hasPromtool } from './promtool.ts';
+import { hasPromtool, PROMTOOL_TIMEOUT_MS } from './promtool.ts';
 import { testStates } from './state-cases.ts';
 import { ALL, check, queryOf, type State, seriesOf } from './synthetic.ts';
+
+vi.setConfig({ testTimeout: PROMTOOL_TIMEOUT_MS });
 
 const NO_RULES = -1;
 const panels = dashboards.flatMap(panelsOf);
