@@ -244,7 +244,7 @@ const selection = isLong ? 'long' : isSelection ? 'all' : 'quick';
 const isWholeLongSuite = isLong && !isSelection;
 if (isLong) claimCpuShare();
 const timesBefore = readCpuTimes();
-const hasAdmission = isWholeLongSuite && values.maxWorkers === undefined;
+const hasAdmission = isLong && values.maxWorkers === undefined;
 const { files, exitCode } = await runVitest(selection, words, hasAdmission);
 if (isWholeLongSuite) {
   reportSlowest(files);

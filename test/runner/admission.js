@@ -4,8 +4,11 @@
  */
 import { cpus } from 'node:os';
 
-/** This many files always run. */
-export const FILES_MIN = 3;
+/**
+ * This many files always run. Clusters, monitors and writers use CPU time for as long as they exist, so
+ * adding a file to a saturated machine leaves less time for progress.
+ */
+export const FILES_MIN = 2;
 /** Waiting files can all become busy at the same moment, so their number is limited. */
 export const FILES_MAX = 5;
 

@@ -6,8 +6,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 
 const AUTOGROUP = '/proc/self/autogroup';
-/** Three times the default weight, which is one share for each file that always runs (`FILES_MIN`). */
-const SESSION_NICE = -5;
+/** Twice the default weight, which is one share for each file that always runs (`FILES_MIN`). */
+const SESSION_NICE = -3;
 
 /** Raises the weight of this process's session until the process exits. Only root may do this. */
 export function claimCpuShare() {
