@@ -6,6 +6,7 @@ import type { ChannelClient } from '@cairn/client';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { type LogLine, startCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
+import { steadyChannel } from '../support/steady-channel.ts';
 import { until } from '../support/until.ts';
 
 let cluster: TestCluster;
@@ -16,8 +17,7 @@ const endings = ['SIGTERM', 'SIGKILL'] as const;
 const idOf = (name: string) => cluster.names.indexOf(name) + 1;
 
 beforeAll(async () => {
-  // The tests assert the leader and the term, so a short pause must not cause an election.
-  const mychannel = 'channel: mychannel\nraft: { electionTicks: 30 }\n';
+  const mychannel = steadyChannel('mychannel');
   cluster = await startCluster({ orderers: 5, channels: { mychannel } });
   channel = (await cluster.sdk()).channel('mychannel', { genesis: cluster.genesis() });
   await channel.submit('before the story');

@@ -12,6 +12,7 @@ import type { NatsConnection } from 'nats';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { attacks, hostileFrames, type Target } from '../support/hostile-frames.ts';
+import { steadyChannel } from '../support/steady-channel.ts';
 import { until } from '../support/until.ts';
 
 const [to, from, third] = ['orderer1', 'orderer2', 'orderer3'] as const;
@@ -56,8 +57,7 @@ describe("frames of every kind without their sender's signing key", () => {
   }
 
   beforeAll(async () => {
-    // On a busy machine, a short pause of the leader must not cause an election.
-    const mychannel = 'channel: mychannel\nraft: { electionTicks: 30 }\n';
+    const mychannel = steadyChannel('mychannel');
     cluster = await startCluster({ orderers: 3, channels: { mychannel } });
     login = await cluster.bare(from);
     const { http } = cluster.place(to);

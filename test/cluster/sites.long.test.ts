@@ -9,6 +9,7 @@ import { releasedCode } from '../releases/released-code.ts';
 import { makeCluster, type TestCluster } from '../support/cluster.ts';
 import { cairnHere } from '../support/command.ts';
 import { OUTSIDE, Sites } from '../support/sites.ts';
+import { steadyChannel } from '../support/steady-channel.ts';
 import { startTcpProxy } from '../support/tcp-proxy.ts';
 import { until } from '../support/until.ts';
 
@@ -23,8 +24,7 @@ const cairn = (...words: string[]) => cairnHere([...words, '--dir', cluster.dire
 
 beforeAll(async () => {
   // On a busy machine, a short pause must not cause an election or close a connection.
-  const raft = 'raft: { electionTicks: 30 }\n';
-  const channels = { mychannel: `channel: mychannel\n${raft}`, other: `channel: other\n${raft}` };
+  const channels = { mychannel: steadyChannel('mychannel'), other: steadyChannel('other') };
   cluster = await makeCluster({ orderers: 3, channels });
   sites = new Sites(cluster);
   sites.pingsMax = 30;

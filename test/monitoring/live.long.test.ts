@@ -17,6 +17,7 @@ import {
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startCluster, type TestCluster } from '../support/cluster.ts';
 import { findFreePorts } from '../support/ports.ts';
+import { steadyChannel } from '../support/steady-channel.ts';
 import { until } from '../support/until.ts';
 import {
   allQueries,
@@ -110,7 +111,7 @@ async function keepWorking(cluster: TestCluster) {
 }
 
 async function startWatchedCluster(orderers: number) {
-  const channels = { mychannel: 'channel: mychannel\n', audit: 'channel: audit\n' };
+  const channels = { mychannel: steadyChannel('mychannel'), audit: 'channel: audit\n' };
   const cluster = await startCluster({ orderers, channels });
   cleanups.push(() => cluster.close());
   const prometheus = await startPrometheus({
