@@ -19,6 +19,7 @@ import { story } from '../docs/story.ts';
 import { findFreePorts } from '../support/ports.ts';
 import { settled } from '../support/settled.ts';
 import { dashboards, fillVariables, panelsOf, rules } from './dashboard-files.ts';
+import { SCRAPE_INTERVAL_SECONDS } from './scrape-interval.ts';
 
 const CHANNEL = ['-c', 'mychannel'];
 const ORDERERS = 8;
@@ -28,7 +29,7 @@ const PENDING_WRITES_MAX = WRITES_PER_SECOND;
 /** Every new member fetches these, which would dwarf the write rate if they counted. */
 const OLD_TRANSACTIONS = 5_000;
 /** Grafana's window of 80 s, scaled down like the scrape interval. */
-const RATE_WINDOW = '5s';
+const RATE_WINDOW = `${4 * SCRAPE_INTERVAL_SECONDS}s`;
 /** These alerts describe the machine that runs the test. */
 const MACHINE_ALERTS = 'CairnEventLoopLag|CairnSlowDisk|CairnDiskFilling';
 /**
@@ -184,7 +185,7 @@ step('one member', async () => {
     program: program!,
     directory: join(cluster.dir, '..', 'prometheus'),
     port: (await findFreePorts()).nats,
-    intervalSeconds: 1,
+    intervalSeconds: SCRAPE_INTERVAL_SECONDS,
     orderers,
   });
   startSeconds = Math.floor(Date.now() / 1000);

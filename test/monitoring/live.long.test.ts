@@ -28,6 +28,7 @@ import {
   withFilter,
 } from './dashboard-files.ts';
 import { replayFailover } from './replay/failover.ts';
+import { SCRAPE_INTERVAL_SECONDS } from './scrape-interval.ts';
 
 const program = findPrometheus(process.env);
 
@@ -118,7 +119,7 @@ async function startWatchedCluster(orderers: number) {
     program: program!,
     directory: join(cluster.directory, 'prometheus'),
     port: (await findFreePorts()).nats,
-    intervalSeconds: 1,
+    intervalSeconds: SCRAPE_INTERVAL_SECONDS,
     orderers: cluster.names.map((name, at) => ({
       ...cluster.place(name),
       labels: { env: 'prod', zone: `zone${at % 3}` },

@@ -25,6 +25,7 @@ import { findFreePorts } from '../support/ports.ts';
 import { hasProgram } from '../support/programs.ts';
 import { until } from '../support/until.ts';
 import { dashboards, panelsOf } from './dashboard-files.ts';
+import { SCRAPE_INTERVAL_SECONDS } from './scrape-interval.ts';
 import {
   hasVictoriaMetrics,
   startVictoriaMetrics,
@@ -63,7 +64,7 @@ beforeAll(async () => {
     program,
     directory,
     port,
-    intervalSeconds: 1,
+    intervalSeconds: SCRAPE_INTERVAL_SECONDS,
     orderers: [],
     settings: victoria
       ? `remote_write: [{ url: '${victoria.url}/api/v1/write', queue_config: { batch_send_deadline: 200ms } }]`
