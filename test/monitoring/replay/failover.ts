@@ -22,6 +22,7 @@ import {
   rejectionLine,
   returnLines,
   type Way,
+  wasDisconnected,
   writingLine,
 } from './log-lines.ts';
 
@@ -121,7 +122,9 @@ async function expectReturn(
   await stage.start(old.name);
   const fromByte = ends.get(old.name) ?? 0;
   await expectLog(stage, old.name, fromByte, returnLines(old.id, next.id));
-  await expectLog(stage, next.name, ends.get(next.name) ?? 0, [rejectionLine(old.id, how)]);
+  // NATS disconnects an orderer that stalls while it starts, and the pre-vote is then lost.
+  if (!wasDisconnected(orderer(stage, old.name), fromByte))
+    await expectLog(stage, next.name, ends.get(next.name) ?? 0, [rejectionLine(old.id, how)]);
   await expectLog(stage, old.name, fromByte, [writingLine(missed)]);
   await expectQueries(stage, { leader: next.name, reporting: stage.orderers.length });
   const { term } = await leaderOf(stage);

@@ -21,6 +21,10 @@ export function linesAfter({ log }: LoggingOrderer, channel: string, fromByte: n
   });
 }
 
+/** Whether the orderer has lost its connection to NATS, from a byte offset on. */
+export const wasDisconnected = ({ log }: LoggingOrderer, fromByte: number): boolean =>
+  readCompleteLines(log, fromByte).some((line) => line.includes('"code":"DISCONNECTED"'));
+
 /** The byte offset after the last complete line of a log; later lines are new. */
 export const endOf = ({ log }: LoggingOrderer): number => Buffer.byteLength(readCompleteText(log));
 
