@@ -179,20 +179,24 @@ export class SettingsChanges {
     if (tooOld !== null) return { code: 'ORDERER_TOO_OLD', message: tooOld };
     const unapproved = checkApprovals(crypto, channelId, before, { config: next, approvals });
     if (unapproved !== null) return notApproved(unapproved);
-    const risk = force ? null : this.#describeQuorumRisk(next);
-    return risk === null ? next : { code: 'QUORUM_AT_RISK', message: risk };
+    return force ? next : (this.#checkQuorum(next) ?? next);
   }
 
   /**
-   * Describes the risk to the quorum, or returns null if enough voters would be up. New nodes are
-   * not counted, because they vote only after catching up.
+   * Returns null if enough voters would be up. New nodes are not counted, because they vote only
+   * after catching up.
    */
-  #describeQuorumRisk(next: ChannelConfig): string | null {
+  #checkQuorum(next: ChannelConfig): ChangeRejection | null {
     const voters = votersOf(nextNodes(next, () => false) ?? next);
     const down = voters.filter(({ id }) => !this.#channel.peers.takesPart(id as MemberId));
     if (voters.length - down.length >= majorityOf(voters.length)) return null;
     const names = down.map(({ name }) => name).join(', ');
-    return `${voters.length - down.length} of ${voters.length} voters would be up (not ${names}): the channel would stop.`;
+    if (this.#channel.peers.isNewlyElected) {
+      const message = `The leader has just been elected, and has not heard from ${names} yet.`;
+      return { code: 'CHANGE_IN_PROGRESS', message };
+    }
+    const message = `${voters.length - down.length} of ${voters.length} voters would be up (not ${names}): the channel would stop.`;
+    return { code: 'QUORUM_AT_RISK', message };
   }
 
   #receiptOf({ number, settledBy }: SettingsBlock, duplicate: boolean): Receipt {

@@ -55,6 +55,7 @@ export class PeerActivity {
   /** When this orderer last heard from the leader or from a quorum. */
   #inContactAtMs: number;
   #wasCutOff = false;
+  #electedAtMs: number | undefined;
 
   constructor(channel: RaftGroup) {
     this.#channel = channel;
@@ -69,7 +70,16 @@ export class PeerActivity {
 
   /** No member has had a reason to acknowledge anything to a new leader. */
   elected(): void {
-    this.#acknowledgedAtMs.fill(this.#channel.clock.monotonicMs());
+    this.#electedAtMs = this.#channel.clock.monotonicMs();
+    this.#acknowledgedAtMs.fill(this.#electedAtMs);
+  }
+
+  /**
+   * Whether this orderer became the leader too recently to tell a silent member from a slower one.
+   * Followers exchange no messages, so a new leader has heard only from those that elected it.
+   */
+  get isNewlyElected(): boolean {
+    return this.#isRecent(this.#electedAtMs, this.electionTimeoutMs);
   }
 
   received(member: MemberId, nowMs: number): void {

@@ -132,6 +132,31 @@ describe('a settings change', () => {
     expect(cluster.call(configure, dryRun).json).toMatchObject({ dryRun: true });
   });
 
+  test.each([
+    ['responds', false, { dryRun: true }],
+    ['stays silent', true, { error: { code: 'QUORUM_AT_RISK' } }],
+  ])('is deferred until a new leader knows whether a voter %s', (_, staysCut, outcome) => {
+    // Followers exchange no messages, so the successor will not have heard from the third voter.
+    cluster.world.runFor(3_000);
+    const leaving = cluster.awaitLeader();
+    const [successor, slow] = cluster.nodes.map(({ name }) => name).filter((it) => it !== leaving);
+    const { settings, settledBy } = inForce();
+    const members = settings.members.filter(({ name }) => name !== leaving);
+    const body = bodyOf({ ...settings, members }, settledBy, { dryRun: true });
+    cluster.isCut = (from, to) => from === slow && to === successor;
+    cluster.channelOf(leaving).leadership.transfer(successor!);
+    cluster.world.runFor(200);
+    expect(cluster.awaitLeader()).toBe(successor);
+    expect(cluster.call(configure, body).json.error).toMatchObject({
+      code: 'CHANGE_IN_PROGRESS',
+      retryable: true,
+      message: expect.stringContaining(slow!),
+    });
+    if (!staysCut) cluster.isCut = () => false;
+    cluster.world.runFor(1_000);
+    expect(cluster.call(configure, body).json).toMatchObject(outcome);
+  });
+
   test('is temporarily rejected while another change is in progress', () => {
     const { settings, settledBy } = inForce();
     const first = cluster.request(configure, bodyOf({ ...settings, batch: slower }, settledBy));

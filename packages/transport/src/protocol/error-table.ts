@@ -201,7 +201,7 @@ const errorTable = {
   CHANGE_IN_PROGRESS: {
     status: 409,
     retryAfterMs: 500,
-    meaning: 'Another change to this channel is still in progress.',
+    meaning: 'Another change to this channel, or a change of its leader, is still in progress.',
     whatToDo: 'Retry the same change. It is applied only once.',
   },
   QUORUM_AT_RISK: {
