@@ -20,6 +20,8 @@ export interface DeployContext extends MachineContext {
 
 /** Long enough for an election, and for a restarted peer to be heard again. */
 const SETTLE_MS = 10_000;
+/** The extra wait for a member that is connected but responds late, as it may after its restart. */
+const SLOW_MEMBER_MS = 60_000;
 const CHANNELS_NAMED_MAX = 5;
 
 /** A channel without a leader may only be out of sight, so it does not count as safe. */
@@ -35,21 +37,39 @@ function describeRisk(surveys: readonly ChannelAnswers[], name: string): string 
   return `${name} may be needed by ${formatList(leaderless, CHANNELS_NAMED_MAX)}, where no leader responds. Fix the problems that "cairn status" shows`;
 }
 
+/** Surveys the channels until the orderer can stop. Returns the last risk if that time does not come. */
+export async function waitForSafeStop(
+  name: string,
+  survey: () => Promise<readonly ChannelAnswers[]>,
+  observer: Pick<DeployContext['observer'], 'onProgress' | 'signal'>,
+): Promise<string | null> {
+  let risk = null as string | null;
+  let slow: string[] = [];
+  const isSafe = async () => {
+    const surveys = await survey();
+    risk = describeRisk(surveys, name);
+    slow = [...new Set(surveys.flatMap(({ overdue = [] }) => overdue))];
+    return risk === null || null;
+  };
+  const options = { everyMs: 500, signal: observer.signal };
+  if ((await until(SETTLE_MS, isSafe, options)) || slow.length === 0) return risk;
+  observer.onProgress(`${name}: waiting for a response from ${slow.join(', ')}`);
+  await until(SLOW_MEMBER_MS, isSafe, options);
+  return risk;
+}
+
 /** Throws `QUORUM_AT_RISK`. `alternative` completes the advice. */
 export async function requireQuorumWithout(
   name: string,
   alternative: string,
-  { asAdministrator, clusterDir, observer: { signal } }: DeployContext,
+  { asAdministrator, clusterDir, observer }: DeployContext,
 ): Promise<void> {
-  let risk = null as string | null;
-  await asAdministrator((connection) => {
-    const isSafe = async () => {
+  const risk = await asAdministrator((connection) => {
+    const surveyOwnChannels = async () => {
       const all = await surveyAllChannels(connection);
-      const own = all.filter((survey) => !isForeignStatus(clusterDir, channelStatus(survey)));
-      risk = describeRisk(own, name);
-      return risk === null || null;
+      return all.filter((survey) => !isForeignStatus(clusterDir, channelStatus(survey)));
     };
-    return until(SETTLE_MS, isSafe, { everyMs: 500, signal });
+    return waitForSafeStop(name, surveyOwnChannels, observer);
   });
   if (risk !== null) throw cairnError('QUORUM_AT_RISK', { message: `${risk}${alternative}.` });
 }
