@@ -24,6 +24,7 @@ import {
   readConfirmedState,
   recoverChannel,
   requireApprovals,
+  sendChange,
   transferLeadership,
 } from '@cairn/cluster';
 import { removeOrderer } from '@cairn/cluster/orderers';
@@ -216,6 +217,20 @@ test('a dry run, a change file and a real run report the same risks', () =>
     await cluster.kill('b');
     const { warnings } = await cluster.changeMembers('audit', ['c'], [], { out });
     expect(warnings[0]).toContain('only 1 of 2 voters up (not b)');
+  }));
+
+test('a change warns about an outdated lack of a quorum only if the leader has not checked it', () =>
+  withVirtualCluster(async (cluster) => {
+    await cluster.create('audit', ['a', 'b', 'c']);
+    const { settings } = await cluster.changeMembers('audit', ['c'], [], { dryRun: true });
+    await cluster.kill('b');
+    const state = await readConfirmedState('audit', cluster.connect());
+    await cluster.start('b');
+    const warningsWith = async (input: { dryRun?: boolean; force?: boolean }) =>
+      (await sendChange(state, () => settings, input, cluster.connect())).warnings.join('\n');
+    expect(await warningsWith({ dryRun: true, force: true })).toContain('not a quorum');
+    expect(await warningsWith({ dryRun: true })).not.toContain('not a quorum');
+    expect(await warningsWith({})).not.toContain('not a quorum');
   }));
 
 test('a rotation that lacks signatures offers a change that can be signed in turn', () =>

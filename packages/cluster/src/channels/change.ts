@@ -37,6 +37,7 @@ import {
   compareMembers,
   planChange,
   voterNamesOf,
+  withoutQuorumWarning,
 } from './plan.ts';
 import { type ClusterQueries, createQueries } from './queries.ts';
 import type { ReplacedFork } from './rejoin.ts';
@@ -102,7 +103,8 @@ export async function commitPlan(
     // removal before it deletes anything.
     if (receipt !== null && settings.removed !== true)
       await verifyReceipt(plan, receipt, connection);
-    return { ...plan, isPreview, receipt, isUnchanged: false };
+    const checked = options.force === true ? plan : withoutQuorumWarning(plan);
+    return { ...checked, isPreview, receipt, isUnchanged: false };
   } catch (error) {
     if (!(error instanceof CairnError)) throw error;
     if (isUnsigned && error.code === 'NOT_APPROVED')

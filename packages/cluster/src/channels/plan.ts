@@ -113,6 +113,16 @@ export function isInTransition(config: ChannelConfig, name: string): boolean {
   return namesOf(changing).includes(name) || pendingMembershipSteps(config, [name]).length > 0;
 }
 
+/**
+ * Removes the warning about the quorum from a plan that the leader has checked. The leader's view is
+ * newer, and a voter that was silent when the plan was made may have responded since.
+ */
+export function withoutQuorumWarning(plan: ChangePlan): ChangePlan {
+  const { before, settings, warnings } = plan;
+  const outdated = quorumRisk(before.channel, voterNamesOf(settings), before.silent);
+  return { ...plan, warnings: warnings.filter((warning) => warning !== outdated) };
+}
+
 /** The leader rejects such a change, but does not check one that is forced or written to a file. */
 function quorumRisk(channel: string, voters: readonly string[], silent: readonly string[]) {
   const down = voters.filter((name) => silent.includes(name));
