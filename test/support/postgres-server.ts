@@ -108,6 +108,16 @@ export class PostgresServer {
     );
   }
 
+  /** Signals the server's main process. While it is paused, new connections get no response. */
+  signalPostmaster(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#server!.signal(signal);
+  }
+
+  /** Signals the server's child processes, which serve the existing connections. */
+  signalBackends(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    execFileSync('pkill', [`-${signal.slice('SIG'.length)}`, '-P', `${this.#server!.pid}`]);
+  }
+
   /** Creates a replica of the current state, which receives no later changes. */
   copyToReplica(): void {
     const replica = join(this.directory, 'replica');

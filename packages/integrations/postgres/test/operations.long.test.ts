@@ -17,7 +17,9 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
   beforeAll(async () => {
     setting = await Setting.start();
     const words = ['--operations-port', '0', '--json'];
-    command = await setting.startCommand(setting.server.address(), 'operations.log', ...words);
+    // With this timeout, a frozen server stalls a new connection just like an existing one.
+    const database = `${setting.server.address()}?connect_timeout=120`;
+    command = await setting.startCommand(database, 'operations.log', ...words);
     const log = join(setting.cluster.directory, 'operations.log');
     const address = /http:[^"]+(?=\/metrics)/;
     await until('it listens', () => address.test(readFileSync(log, 'utf8')));
@@ -85,22 +87,18 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
   });
 
   test('is not ready, and still stops promptly, while the database is frozen', async () => {
-    const query =
-      'SELECT pid FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND usename = user';
-    const pids = setting.server.sql(query).match(/\d+/g)!.map(Number);
-    const signalAll = (signal: NodeJS.Signals): void => {
-      for (const pid of pids) {
-        try {
-          process.kill(pid, signal);
-        } catch {
-          // The connection has ended since the query.
-        }
-      }
-    };
-    signalAll('SIGSTOP');
-    onTestFinished(() => signalAll('SIGCONT'));
+    const { server } = setting;
+    onTestFinished(() => {
+      server.signalPostmaster('SIGCONT');
+      server.signalBackends('SIGCONT');
+    });
+    // The status query opens a new connection if other tasks have taken the existing ones.
+    server.signalPostmaster('SIGSTOP');
+    server.signalBackends('SIGSTOP');
     const readiness = async () => (await requested('/readyz'))[1];
     await expect.poll(readiness, { timeout: 60_000 }).toContain('does not respond');
+    // The queries on the paused connections remain, and the command must interrupt them.
+    server.signalPostmaster('SIGCONT');
     command.signal('SIGTERM');
     await command.ended;
   });
