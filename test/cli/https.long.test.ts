@@ -52,7 +52,7 @@ beforeAll(async () => {
     channels: null,
   }));
   writeFileSync(usersFile, JSON.stringify({ tokensRequired: true, users }));
-  cluster = await startCluster({ orderers: 1 });
+  cluster = await startCluster({ orderers: 1, keepsPausedConnected: true });
   await cluster.stop('orderer1');
   const [ordererLog, gatewayLog] = [join(folder, 'orderer.log'), join(folder, 'gateway.log')];
   await cluster.start('orderer1', {

@@ -8,11 +8,8 @@ import { until } from '../support/until.ts';
 const ROUNDS = 12;
 
 test('the REST API and the CLI read every stored block', { timeout: 120_000 }, async () => {
-  const cluster = await startCluster();
+  const cluster = await startCluster({ keepsPausedConnected: true });
   onTestFinished(() => cluster.close());
-  await cluster.stopNats();
-  await cluster.startNats('ping_interval: "2m"');
-  await cluster.waitForNats();
   const channel = (await cluster.sdk()).channel('mychannel');
   const { block } = await channel.submit('paid', { id: 'payment-17', certified: true });
   const { leader } = await cluster.settled();

@@ -11,7 +11,7 @@ import {
 } from '@cairn/transport';
 import { expect, onTestFinished, test } from 'vitest';
 import { commandsIn } from '../cli/support.ts';
-import { startCluster, type TestCluster } from '../support/cluster.ts';
+import { type ClusterOptions, startCluster, type TestCluster } from '../support/cluster.ts';
 import { until } from '../support/until.ts';
 
 const USER = 'web';
@@ -21,6 +21,7 @@ const FIRST_TIMEOUT_MS = 30_000;
 
 interface Outage {
   readonly name: string;
+  readonly clusterOptions?: ClusterOptions;
   readonly start: (cluster: TestCluster, followers: readonly string[]) => unknown;
   /** The cause of a failed submission, or null if submissions succeed. */
   readonly cause: ErrorCode | null;
@@ -50,6 +51,7 @@ const outages: readonly Outage[] = [
   },
   {
     name: 'two orderers hang',
+    clusterOptions: { keepsPausedConnected: true },
     start(cluster, [survivor]) {
       for (const name of cluster.names) if (name !== survivor) cluster.pause(name);
     },
@@ -150,7 +152,7 @@ async function watchStream(url: string) {
 }
 
 test.each(outages)('if $name, the cause is $cause', { timeout: 120_000 }, async (outage) => {
-  const cluster = await startCluster({ orderers: 3, users: [USER] });
+  const cluster = await startCluster({ orderers: 3, users: [USER], ...outage.clusterOptions });
   onTestFinished(() => cluster.close());
   const client = await cluster.sdk(USER);
   const channel = client.channel('mychannel');

@@ -31,6 +31,11 @@ export interface ClusterOptions {
   readonly apartMs?: number;
   /** Another release's `bin/cairn.js`, which creates the cluster and runs it until `upgrade`. */
   readonly program?: string;
+  /**
+   * Makes NATS keep sending requests to a paused orderer. By default, it disconnects the orderer
+   * within seconds, after which callers get a different error.
+   */
+  readonly keepsPausedConnected?: boolean;
 }
 
 export interface LogLine {
@@ -55,7 +60,7 @@ const commandOf = (program: string) => (words: readonly string[]) =>
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   const cluster = await makeCluster(options);
   try {
-    await cluster.startNats();
+    await cluster.startNats(options.keepsPausedConnected ? 'ping_interval: "2m"' : '');
     if (options.apartMs) await cluster.separate(options.apartMs);
     await Promise.all(cluster.names.map((name) => cluster.start(name)));
     await cluster.found();
