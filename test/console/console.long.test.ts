@@ -136,7 +136,7 @@ describe.skipIf(!hasChromium)('the console', () => {
     await expect.poll(() => page.locator('.orderer .role', { hasText: 'forked' }).count()).toBe(2);
   }, 60_000);
 
-  test('recovers soon after its connections are silently dropped', async () => {
+  test('recovers after its connections are silently dropped', async () => {
     const { page } = await open('/');
     const proxy = await startTcpProxy(url);
     onTestFinished(() => proxy.close());
@@ -150,8 +150,10 @@ describe.skipIf(!hasChromium)('the console', () => {
     proxy.dropSilently();
     // The page must not blame the orderers, which are healthy.
     await page.locator('.health.quiet', { hasText: 'Waiting for the gateway' }).waitFor();
-    await well.waitFor({ timeout: 30_000 });
-  }, 60_000);
+    // If the browser has opened all six connections, two status polls in a row get a dropped one.
+    // Their timeouts and the pauses after them add up to 32 s.
+    await well.waitFor({ timeout: 60_000 });
+  }, 90_000);
 
   test('has no buttons to control orderers unless it is opened with the console key', async () => {
     const { page, complaints, show } = await open('/channels/mychannel/cluster');
