@@ -23,7 +23,7 @@ A submission's \`OUTCOME_UNKNOWN\` from any of these always has one. Pass \`time
 | Outage | Cause, or code if there is no cause |
 |---|---|
 | The channel has no quorum, or all its orderers are down. | \`NO_LEADER\` or \`NO_ANSWER\` |
-| The orderers hang. | \`NO_ANSWER\` |
+| The orderers hang. | \`NO_ANSWER\`, or \`NO_LEADER\` once NATS has disconnected them |
 | NATS is down or hangs. | \`DISCONNECTED\`, or \`NO_ANSWER\` until the client detects the hang |
 | The channel is frozen. | \`FROZEN\` |
 | NATS no longer accepts the login of the client or the gateway. | \`NOT_AUTHENTICATED\`. The error is retryable, because the client keeps reconnecting, but an operator must restore or replace the login. |
