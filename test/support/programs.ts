@@ -53,7 +53,7 @@ const pythonWith = (module: string, neededFor: string): Program => ({
 
 export const programs = {
   git: usual('git', '2.20', 'the tests of earlier releases'),
-  pkill: usual('pkill', '3.3', 'the test of the cleanup after a killed run', 'procps'),
+  pkill: usual('pkill', '3.3', 'the tests that pause or kill groups of processes', 'procps'),
   curl: usual('curl', '7.60', 'downloads through a proxy'),
   strace: usual('strace', '5.3', 'the traces of disk writes'),
   faketime: usual('faketime', '0.9.8', 'orderers with wrong clocks'),

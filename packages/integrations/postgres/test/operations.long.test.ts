@@ -4,10 +4,13 @@ import { join } from 'node:path';
 import type { GuardedProcess } from '@cairn/test/support/guarded-process';
 import { parseMetrics } from '@cairn/test/support/metrics';
 import { findPostgres } from '@cairn/test/support/postgres-server';
+import { hasProgram } from '@cairn/test/support/programs';
 import { until } from '@cairn/test/support/until';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { blocksBehind, type TablesStatus } from '../src/index.ts';
 import { Setting } from './support/setting.ts';
+
+const hasPkill = hasProgram('pkill');
 
 describe.skipIf(findPostgres() === null)('the operations listener', () => {
   let setting: Setting;
@@ -86,7 +89,7 @@ describe.skipIf(findPostgres() === null)('the operations listener', () => {
     expect(await blocksBehind(status, client)).toBeNull();
   });
 
-  test('is not ready, and still stops promptly, while the database is frozen', async () => {
+  test.skipIf(!hasPkill)('is not ready, but stops promptly, if the database hangs', async () => {
     const { server } = setting;
     onTestFinished(() => {
       server.signalPostmaster('SIGCONT');
