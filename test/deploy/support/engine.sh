@@ -48,6 +48,9 @@ start_docker() {
 }
 
 start_podman() {
+  # Before netavark 1.9, the bridge takes the lowest hardware address of its ports, which changes as
+  # containers start and stop. Unless it announces the change, they lose DNS for up to a minute.
+  echo 1 >/proc/sys/net/ipv4/conf/all/arp_notify
   install_client podman --root "$WORK/storage" --network-config-dir /run/networks --runtime runc \
     --cgroup-manager cgroupfs --events-backend file
   docker system service --time 0 "$DOCKER_HOST" &
