@@ -5,9 +5,10 @@
  */
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ClusterStatus } from '@cairn/client/administration';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { flipBits, randomBit, readDataFile, regionsOf, seededBelow } from '../support/bit-flips.ts';
-import { cairn } from '../support/command.ts';
+import { type CommandResult, cairn } from '../support/command.ts';
 import { copyData } from '../support/copy-data.ts';
 import { makeGuardedDirectory } from '../support/guarded-directory.ts';
 import { settled } from '../support/settled.ts';
@@ -33,9 +34,10 @@ async function submit(count: number): Promise<void> {
  */
 async function expectWhole(): Promise<void> {
   const findProblem = async (): Promise<string | null> => {
-    const { stdout } = await here('status', '-c', 'mychannel', '--json');
-    const [channel] = JSON.parse(stdout).channels;
-    if (channel.up < 3 || channel.problems.length > 0) return stdout;
+    // The next test may give another orderer a new identity, so every channel needs its voters.
+    const { stdout } = await here('status', '--json');
+    const { channels }: ClusterStatus = JSON.parse(stdout);
+    if (channels.some(({ up, problems }) => up < 3 || problems.length > 0)) return stdout;
     const verified = await here('verify', '-c', 'mychannel');
     return verified.stdout.includes('the same on all 3') ? null : verified.stdout + verified.stderr;
   };
@@ -55,6 +57,16 @@ afterAll(async () => {
 });
 
 const data = (orderer: string) => join(dir, 'data', orderer);
+
+/** Follows the advice of an orderer that cannot tell whether it is a channel's only voter. */
+async function acceptLogLoss(orderer: string, refusal: CommandResult): Promise<void> {
+  expect(refusal).toMatchObject({
+    exitCode: 5,
+    stderr: expect.stringMatching(/membership is damaged too.*cairn orderer accept-log-loss/),
+  });
+  await done('orderer', 'accept-log-loss', data(orderer));
+  await done('start', orderer);
+}
 
 describe('an orderer with a lost disk', () => {
   test('is restored from a backup that was made while it ran', async () => {
@@ -101,12 +113,26 @@ describe('an orderer with a lost disk', () => {
     await expectWhole();
   }, 120_000);
 
+  test('needs an operator to accept a lost log if a membership is damaged too', async () => {
+    await done('kill', 'orderer3');
+    rmSync(join(data('orderer3'), 'data.wal'));
+    const path = join(data('orderer3'), 'data.mdb');
+    const record = regionsOf(readDataFile(path)).find(({ name }) => name === 'value of channel')!;
+    flipBits(path, [record.start * 8]);
+    await acceptLogLoss('orderer3', await here('start', 'orderer3'));
+    await submit(20);
+    await expectWhole();
+  }, 180_000);
+
   test.each([1, 30, 100])(
     'recovers from %i flipped bits',
     async (flips) => {
       await done('kill', 'orderer3');
       flipRandomBits(join(data('orderer3'), 'data.mdb'), flips);
-      await done('start', 'orderer3');
+      const started = await here('start', 'orderer3');
+      // Rarely, the flips destroy both the newest transaction, which the log builds on, and a
+      // membership. The file's layout depends on timing, so no seed can rule that out.
+      if (started.exitCode !== 0) await acceptLogLoss('orderer3', started);
       await submit(20);
       await expectWhole();
     },
