@@ -2,15 +2,18 @@
  * Decides when the next test file may start. Many long tests mostly wait for other processes, while
  * others occupy several cores, so any fixed number of workers either wastes or overloads the machine.
  */
-import { cpus } from 'node:os';
+import { availableParallelism, cpus } from 'node:os';
 
 /**
  * This many files always run. Clusters, monitors and writers use CPU time for as long as they exist, so
  * adding a file to a saturated machine leaves less time for progress.
  */
 export const FILES_MIN = 2;
-/** Waiting files can all become busy at the same moment, so their number is limited. */
-export const FILES_MAX = 5;
+/**
+ * Files that wait can all become busy at the same moment and stay busy for minutes. A moment of idle
+ * time therefore justifies at most one file more than the machine has cores.
+ */
+export const FILES_MAX = Math.min(availableParallelism() + 1, 5);
 
 const SAMPLE_MS = 2_000;
 const SPARE_CORES_MIN = 0.5;
