@@ -4,6 +4,7 @@
  * channel that only an application knows. Its installation starts with a mistyped host.
  */
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { runSteps, type Step } from '../docs/story.ts';
 import { once } from '../support/once.ts';
 import {
   administrator,
@@ -98,7 +99,7 @@ systemctl start cairn@${name}`,
       `await client.createChannel('tenant', { members: ${JSON.stringify(orderers)} });
       writeFileSync('/mnt/mychannel.genesis', (await client.channel('mychannel').block(0)).bytes);
       return null;`,
-      'export CAIRN_NKEY=cluster/keys/admin.nk',
+      { setup: 'export CAIRN_NKEY=cluster/keys/admin.nk' },
     );
     await during('first', () => administer('cairn orderer rotate-key orderer1'));
     await administer(commandsIn('backup.md#store-a-seed-offline')[0]);
@@ -238,41 +239,49 @@ systemctl start cairn@${name}`,
     administer(`cairn orderer add ${name} --machine ${host}
       cairn member replace ${old} ${name} --all; cairn orderer remove ${old}; cairn deploy`);
 
-  test('three machines are replaced by three others, one after another, under one writer', async () => {
-    await moveOrderer2();
-    await lose('ledger2', 'ledger4');
-    const expectNoServer = (host: string) =>
-      deployment.run(
-        host,
-        `[ "$(systemctl is-enabled nats-server) $(systemctl is-active nats-server)" = 'disabled inactive' ]
-        [ ! -e /etc/cairn/tls/nats.key ]`,
-      );
-    const refresh = async () => {
-      // The first machine is still on.
-      await retire('orderer1', 'orderer5', 'ledger4');
-      const taken = await deployment.attempt('cairn orderer replace orderer1 --machine ledger3');
-      expect(taken.output).toMatch(/one server fewer.*--machine ledger4/);
-      await administer('cairn orderer replace orderer1 --machine ledger4');
-      await expectNoServer('ledger1');
+  const expectNoServer = (host: string) =>
+    deployment.run(
+      host,
+      `[ "$(systemctl is-enabled nats-server) $(systemctl is-active nats-server)" = 'disabled inactive' ]
+      [ ! -e /etc/cairn/tls/nats.key ]`,
+    );
 
-      // The second machine is already off.
-      await retire('orderer2', 'orderer6', 'ledger5');
-      await deployment.machines.stop('ledger7');
-      const advice = 'cairn orderer replace orderer2 --machine';
-      expect((await deployment.attempt('cairn deploy')).output).toContain(advice);
-      expect(await administer(`${advice} ledger5`)).toContain('Erase that machine');
+  const replacements: Step[] = [
+    {
+      name: 'the first machine is still on',
+      run: async () => {
+        await retire('orderer1', 'orderer5', 'ledger4');
+        const taken = await deployment.attempt('cairn orderer replace orderer1 --machine ledger3');
+        expect(taken.output).toMatch(/one server fewer.*--machine ledger4/);
+        await administer('cairn orderer replace orderer1 --machine ledger4');
+        await expectNoServer('ledger1');
+      },
+    },
+    {
+      name: 'the second machine is already off',
+      run: async () => {
+        await retire('orderer2', 'orderer6', 'ledger5');
+        await deployment.machines.stop('ledger7');
+        const advice = 'cairn orderer replace orderer2 --machine';
+        expect((await deployment.attempt('cairn deploy')).output).toContain(advice);
+        expect(await administer(`${advice} ledger5`)).toContain('Erase that machine');
+      },
+    },
+    {
+      name: "the third machine's server first moves to an empty machine",
+      run: async () => {
+        await retire('orderer3', 'orderer7', 'ledger2');
+        await Promise.all([deployment.machines.stop('ledger3'), lose('ledger1')]);
+        const moved = await administer('cairn orderer replace orderer3 --machine ledger1');
+        expect(moved).toContain('ledger1 runs the NATS server');
+        await administer('cairn orderer replace orderer3 --machine ledger2');
+        await expectNoServer('ledger1');
+        await deployment.machines.stop('ledger1');
+      },
+    },
+  ];
 
-      // The third machine's server first moves to an empty machine.
-      await retire('orderer3', 'orderer7', 'ledger2');
-      await Promise.all([deployment.machines.stop('ledger3'), lose('ledger1')]);
-      const moved = await administer('cairn orderer replace orderer3 --machine ledger1');
-      expect(moved).toContain('ledger1 runs the NATS server');
-      await administer('cairn orderer replace orderer3 --machine ledger2');
-      await expectNoServer('ledger1');
-      await deployment.machines.stop('ledger1');
-    };
-    // Once mychannel has an archive, doctor rightly warns if tenant grows long without one.
-    await during('refresh', refresh, ['mychannel']);
+  async function expectOnlyNewMachines(): Promise<void> {
     hosts = ['ledger4', 'ledger5', 'ledger2'];
     const output = await administer('cairn deploy');
     expectCleanDoctor(output);
@@ -293,5 +302,19 @@ systemctl start cairn@${name}`,
     await deployment.untilScraped(['orderer5', 'orderer6', 'orderer7']);
     expect(await administer('cat cluster/prometheus/targets/*')).not.toMatch(/ledger[137]/);
     await expectReceiptsToHold(deployment, receipts);
+  }
+
+  // Each step has its own timeout.
+  test('three machines are replaced by three others, one after another, under one writer', {
+    timeout: 0,
+  }, async ({ annotate }) => {
+    const follow = (...steps: Step[]) => runSteps(steps, STEP_TIMEOUT_MS, annotate);
+    await follow(
+      { name: 'orderer2 moves to ledger7', run: moveOrderer2 },
+      { name: 'two machines are emptied', run: () => lose('ledger2', 'ledger4') },
+    );
+    // Once mychannel has an archive, doctor rightly warns if tenant grows long without one.
+    await during('refresh', () => follow(...replacements), ['mychannel']);
+    await follow({ name: 'only the new machines remain', run: expectOnlyNewMachines });
   });
 });

@@ -86,8 +86,11 @@ export class Deployment {
     return this.machines.run(administrator, `export CAIRN_DIR=cluster\n${commands}`);
   }
 
-  /** Runs an application on the administrator's machine, and returns its result. It may last a whole step. */
-  async runProgram<Result>(body: string, setup = ''): Promise<Result> {
+  /** Runs an application on the administrator's machine, and returns its result. */
+  async runProgram<Result>(
+    body: string,
+    { setup = '', timeoutS = STEP_TIMEOUT_MS / 1_000 } = {},
+  ): Promise<Result> {
     const script = `${setup}
 node --input-type=module - <<'END'
 import { connect } from '/run/checkout/packages/client/dist/index.js';
@@ -98,7 +101,7 @@ const result = await (async () => { ${body} })();
 await client.close();
 console.log(JSON.stringify(result));
 END`;
-    return JSON.parse(await this.administer(script, STEP_TIMEOUT_MS / 1_000));
+    return JSON.parse(await this.administer(script, timeoutS));
   }
 
   /** Writes the REST API's certificate and key to https.pem, and the certificate to /mnt/chain. */

@@ -15,7 +15,7 @@ import { checkout } from '../../docs/checkout.ts';
 import { makeGuardedDirectory } from '../../support/guarded-directory.ts';
 import { findNatsServer } from '../../support/nats-server.ts';
 import { dockerCompose, hasProgram } from '../../support/programs.ts';
-import type { Ended } from './machines.ts';
+import { type Ended, SCRIPT_TIMEOUT_S } from './machines.ts';
 
 export interface Engine {
   readonly name: string;
@@ -25,7 +25,6 @@ export interface Engine {
 }
 
 const NAMESPACES = ['--net', '--mount', '--pid'];
-const SCRIPT_TIMEOUT_S = 400;
 const engineScript = join(checkout, 'test', 'deploy', 'support', 'engine.sh');
 
 const hasDocker = (): boolean => spawnSync('dockerd', ['--version']).status === 0;

@@ -29,7 +29,10 @@ export interface Ended {
 }
 
 export interface Machines {
-  /** Runs shell commands as root in its home directory. Variables do not persist between calls. */
+  /**
+   * Runs shell commands as root in its home directory. Variables do not persist between calls. A
+   * timeout of 0 disables the limit.
+   */
   run(machine: string, script: string, timeoutS?: number): Promise<Ended>;
   /** Kills a machine without warning its peers, and keeps its disk. */
   stop(machine: string): Promise<void>;
@@ -62,8 +65,11 @@ export function whyNoMachines(): string | null {
 
 const machinesScript = join(checkout, 'test', 'deploy', 'support', 'machines.sh');
 
-/** The manual's loops wait forever. Ending them lets a test show their output. */
-const SCRIPT_TIMEOUT_S = 300;
+/**
+ * The manual's loops wait forever. Ending them lets a test show their output. This is only a bound
+ * against hangs: one command can take a minute alone, and several times as long beside other files.
+ */
+export const SCRIPT_TIMEOUT_S = 600;
 
 /** The machines reach no registry, so their npm works offline from a cache that the host fills. */
 async function prepareNpm(directory: string, tarballs: readonly string[]) {

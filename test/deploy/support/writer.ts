@@ -18,7 +18,7 @@ export async function writeDuring(
   work: () => Promise<unknown> = async () => {},
 ): Promise<Receipt[]> {
   await deployment.administer('touch /tmp/busy; rm -f /tmp/writing');
-  const writing = deployment.runProgram<Receipt[]>(`
+  const writer = `
     const receipts = [];
     for (let count = 0; count < 5 || existsSync('/tmp/busy'); count++) {
       for (const channel of ${JSON.stringify(channels)}) {
@@ -29,7 +29,9 @@ export async function writeDuring(
       writeFileSync('/tmp/writing', '');
       await new Promise((resolve) => setTimeout(resolve, 250));
     }
-    return receipts;`);
+    return receipts;`;
+  // The writer ends with the work, however long that takes, and each submission has its own timeout.
+  const writing = deployment.runProgram<Receipt[]>(writer, { timeoutS: 0 });
   const working = (async () => {
     await deployment.administer('timeout 90 sh -c "until [ -e /tmp/writing ]; do sleep 0.1; done"');
     await work();
