@@ -178,7 +178,10 @@ describe.skipIf(findPostgres() === null)('verifying the rows', () => {
   test.each(changes)('reveals which position was altered: %s', async (_, change, expected) => {
     // Each case gets its own database, because the previous case's session may still be closing.
     const copy = `changed${++copies}`;
-    setting.server.sql(`CREATE DATABASE ${copy} TEMPLATE ${original}`);
+    // The server waits for the template's other sessions to end. One that this process was still
+    // opening ends only if the event loop runs, so the statement must not block it.
+    const session = await setting.connect(original);
+    await session.query(`CREATE DATABASE ${copy} TEMPLATE ${original}`);
     setting.server.sql(change, copy);
     const { faults } = await audit(copy);
     expect(faults.map(({ block, message }) => `${block} ${message}`).join('; ')).toMatch(expected);
