@@ -6,6 +6,7 @@
 import { localClusterDirectory } from '@cairn/client/internal';
 import { ForkError } from '@cairn/client/verification';
 import { clusterDirectoryAt, readClusterFile } from '@cairn/cluster';
+import { deferBufferCollections } from '@cairn/daemon/engine';
 import { exitCodes, makeLoopbackReachable, variableIn } from '@cairn/platform';
 import { CommandError, describeFailure, saveToTempFile, unlessInterrupted } from '@cairn/toolkit';
 import { CairnError } from '@cairn/transport';
@@ -133,6 +134,7 @@ const INTERRUPTED_FLUSH_MS = 1_000;
 
 /** Runs a command line, by default this process's arguments, and exits. */
 export async function main(words: readonly string[] = process.argv.slice(2)): Promise<void> {
+  deferBufferCollections();
   makeLoopbackReachable();
   const controller = new AbortController();
   const terminal = processTerminal();

@@ -36,6 +36,12 @@ const TYPE_STABLE_CALLS_BEFORE_MAGLEV = 50;
  */
 const CALLS_BEFORE_TURBOFAN = 1_000;
 
+/**
+ * Without this flag, every 64 MiB of new buffers triggers a collection regardless of the heap's
+ * limit, and V8 runs it inside whichever call allocated the last buffer.
+ */
+const GLOBAL_LIMIT_FLAG = '--external-memory-accounted-in-global-limit';
+
 /** V8 prints a warning for any flag that it does not know. */
 export const engineFlags: readonly string[] = [
   `--heap-growing-percent=${HEAP_GROWTH_PERCENT_INITIAL}`,
@@ -45,8 +51,7 @@ export const engineFlags: readonly string[] = [
   '--no-allocation-site-pretenuring',
   // The young generation holds too little to be worth waking several threads.
   '--no-parallel-scavenge',
-  // Without this flag, every 64 MiB of new buffers triggers a collection regardless of the limit.
-  '--external-memory-accounted-in-global-limit',
+  GLOBAL_LIMIT_FLAG,
   '--no-lazy-feedback-allocation',
   `--invocation-count-for-maglev=${CALLS_BEFORE_MAGLEV}`,
   `--minimum-invocations-after-ic-update=${TYPE_STABLE_CALLS_BEFORE_MAGLEV}`,
@@ -56,6 +61,23 @@ export const engineFlags: readonly string[] = [
 export function heapGrowthPercent(survivingBytes: number): number {
   const percent = Math.round((100 * HEAP_GROWTH_BYTES) / survivingBytes);
   return Math.min(HEAP_GROWTH_PERCENT_MAX, Math.max(HEAP_GROWTH_PERCENT_MIN, percent));
+}
+
+/**
+ * After any flag has changed, V8 rejects the cached code of each module that loads, which can add
+ * 100 ms to a command. By this time, a command has either finished or loaded its modules.
+ */
+export const WORKAROUND_DELAY_MS = 2_000;
+
+/**
+ * Works around a crash in Node.js 26. Built-in functions such as `Buffer.compare` and `zlib.crc32`
+ * move a small typed array off the heap, which can trigger a collection. If that collection
+ * discards the caller's optimized code, V8 aborts with "Lazy deopt after a fast API call with
+ * return value is unsupported". With the flag, such a call can still start a collection, but
+ * completes one only if memory use is far beyond its limit.
+ */
+export function deferBufferCollections(): void {
+  setTimeout(() => setFlagsFromString(GLOBAL_LIMIT_FLAG), WORKAROUND_DELAY_MS).unref();
 }
 
 /** Call this once, before any load, in a process that runs only an orderer, gateway or adapter. */
