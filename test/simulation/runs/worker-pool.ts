@@ -14,11 +14,21 @@ export interface WorkerPool {
 
 const worker = fileURLToPath(new URL('./worker.js', import.meta.url));
 /**
+ * Rules out the crash that `deferBufferCollections` describes. Simulations are the most exposed to
+ * it, because they run for hours and keep discarding the objects that optimized code refers to.
+ */
+export const NO_FAST_CALLS_FLAG = '--no-turbo-fast-api-calls';
+/**
  * V8 flags for the workers. Runs allocate millions of short-lived objects, so a large young
  * generation halves the cost of garbage collection. Collection is single-threaded because the
  * workers already occupy every core.
  */
-const engine = ['--min-semi-space-size=32', '--max-semi-space-size=64', '--single-threaded-gc'];
+const engine = [
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=64',
+  '--single-threaded-gc',
+  NO_FAST_CALLS_FLAG,
+];
 
 export async function runInPool({ workers, jobs, done }: WorkerPool): Promise<void> {
   const waiting = jobs[Symbol.iterator]();
